@@ -1,0 +1,25 @@
+// Package defaultstack has the settings of the auto-scaling group that the CloudFormation template
+// creates. The simulator and the local cloud use them, so that they test what users run. A test
+// compares them with the template.
+package defaultstack
+
+import "time"
+
+// Hook is a lifecycle hook.
+type Hook struct {
+	Name    string
+	Timeout time.Duration // without a heartbeat
+	Default string        // the result after the timeout
+}
+
+// Launching returns the hook that holds an instance until its member is a healthy voter.
+func Launching() Hook { return Hook{"etcd-appliance-launching", 15 * time.Minute, "ABANDON"} }
+
+// Terminating returns the hook that holds an instance until its member has left the cluster.
+func Terminating() Hook { return Hook{"etcd-appliance-terminating", 5 * time.Minute, "CONTINUE"} }
+
+// MinHealthyPercentage makes the group launch a replacement before it terminates an instance.
+const MinHealthyPercentage = 100
+
+// MaxHealthyPercentage returns the share of the desired capacity that permits one more instance.
+func MaxHealthyPercentage(desired int) int { return 100 + (100+desired-1)/desired }
