@@ -251,6 +251,10 @@ determinism: dev ## run the same seeds as a program of 32 bits and on one core: 
 sim: dev ## simulate clusters: N=1000 of them, or the one of SEED=, step by step
 	$(DEV) sim $(if $(SEED),--seed $(SEED),--seeds $(N)) $(ARGS)
 
+.PHONY: soak
+soak: dev ## simulate clusters from seeds that have never been run: N=1000 of them; ARGS='--for 1h' limits the time
+	$(DEV) sim soak --seeds $(N) $(ARGS)
+
 .PHONY: sim-all
 sim-all: dev ## play every scenario with every single fault, or with SHARE=1/3 of them, and simulate N=1000 clusters
 	$(call say,run every scenario with every single fault$(if $(SHARE), in share $(SHARE)))

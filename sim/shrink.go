@@ -21,7 +21,12 @@ const explained = 15
 // Explain shrinks a failure, writes the smallest plan to a directory, and prints the invariant, the plan, the command that replays it, and
 // the end of the trace.
 func Explain(out io.Writer, r *result.Result, dir string) result.Broken {
-	small := Shrink(*r)
+	return ExplainUntil(out, r, dir, nil)
+}
+
+// ExplainUntil is [Explain], and stops shrinking once late reports true.
+func ExplainUntil(out io.Writer, r *result.Result, dir string, late func() bool) result.Broken {
+	small := (&shrinker{late: late}).shrink(*r)
 	b := result.Broken{
 		Seed:      r.Plan.Seed,
 		Scenario:  r.Plan.Scenario,
@@ -76,6 +81,7 @@ const shrinkEvents = 50_000_000
 // shrinker makes a plan smaller for as long as it violates the same invariant.
 type shrinker struct {
 	options   world.Options
+	late      func() bool // nil: there is no time limit
 	invariant string
 	best      result.Result // of the smallest plan so far
 	events    uint64        // replayed so far
@@ -85,11 +91,13 @@ type shrinker struct {
 // over the rest of the plan. It returns the run of that plan, or the run itself if a replay of its faults does not violate the invariant.
 func Shrink(r result.Result) result.Result { return shrink(world.Options{}, r) }
 
-func shrink(o world.Options, r result.Result) result.Result {
+func shrink(o world.Options, r result.Result) result.Result { return (&shrinker{options: o}).shrink(r) }
+
+func (s *shrinker) shrink(r result.Result) result.Result {
 	if r.Violation == nil {
 		return r
 	}
-	s := &shrinker{options: o, invariant: r.Violation.Invariant, best: r}
+	s.invariant, s.best = r.Violation.Invariant, r
 	p := r.Plan
 	p.Mode = "" // a list of faults replaces both
 	p.Rates = nil
@@ -108,7 +116,7 @@ func shrink(o world.Options, r result.Result) result.Result {
 
 // breaks replays the plan with these faults only, and keeps it if it violates the invariant.
 func (s *shrinker) breaks(p plan.Plan, only []plan.Fault) bool {
-	if s.events >= shrinkEvents {
+	if s.events >= shrinkEvents || s.late != nil && s.best.Plan.Only != nil && s.late() { // the first replay lists the faults
 		return false
 	}
 	p.Only = append([]plan.Fault{}, only...)
@@ -166,6 +174,7 @@ func (s *shrinker) byPart() {
 // rest tries a simpler group: without the archive, the hook, a change of the configuration, and the time after the last fault.
 func (s *shrinker) rest() {
 	for _, simpler := range []func(*plan.Plan){
+		func(p *plan.Plan) { p.Stack = false },
 		func(p *plan.Plan) { p.Archive = 0 },
 		func(p *plan.Plan) { p.Hook = false },
 		func(p *plan.Plan) { p.Newer = 0 },
@@ -203,5 +212,5 @@ func lastFault(p *plan.Plan) (last plan.Span) {
 }
 
 func samePlan(a, b *plan.Plan) bool {
-	return a.Archive == b.Archive && a.Hook == b.Hook && a.Newer == b.Newer && a.Rekey == b.Rekey && a.Long == b.Long && a.Claim == b.Claim && a.Nodes == b.Nodes && a.Chaos == b.Chaos && a.Quiet == b.Quiet
+	return a.Stack == b.Stack && a.Archive == b.Archive && a.Hook == b.Hook && a.Newer == b.Newer && a.Rekey == b.Rekey && a.Long == b.Long && a.Claim == b.Claim && a.Nodes == b.Nodes && a.Chaos == b.Chaos && a.Quiet == b.Quiet
 }

@@ -46,11 +46,12 @@ the smallest plan that breaks the same invariant.`,
 	f.StringVar(&many.shard, "shard", "1/1", "with --seeds: run part i of n only, as in 3/16")
 	f.StringVar(&many.save, "save", "sim/testdata/regress", "with --seeds: where the smallest failing plan is written")
 	f.BoolVar(&many.keepGoing, "keep-going", false, "with --seeds: do not stop at the first violation")
+	f.DurationVar(&many.shrinkFor, "shrink-for", 0, "with --seeds: shrink each failure for at most this time (default no limit)")
 	f.StringVar(&many.fault, "fault", "", "with --seeds: make faults of this class only")
 	f.StringVar(&many.json, "json", "", "with --seeds: write a summary that sim merge adds up to this file")
 	f.BoolVar(&many.coverage, "coverage", false, "with --seeds: print which edges were taken under which faults, and the goals")
 	cmd.AddCommand(newSimReplayCommand(), newSimFaultsCommand(), newSimChecksCommand(), newSimMergeCommand(), newSimScenariosCommand(),
-		newSimTraceCommand())
+		newSimTraceCommand(), newSimSoakCommand())
 	return cmd
 }
 

@@ -40,6 +40,7 @@ type campaign struct {
 	keepGoing bool
 	coverage  bool
 	limit     time.Duration                // time after which no run starts; 0: no limit
+	shrinkFor time.Duration                // each failure; 0: no limit
 	planOf    func(seed uint64) *plan.Plan // nil: drawn from the seed
 	fault     string
 	kind      *plan.Kind // the only class of faults; nil: drawn from the seed
@@ -71,14 +72,14 @@ func (c *campaign) run(ctx context.Context, out, errOut io.Writer) error {
 	for range runtime.GOMAXPROCS(0) {
 		all.Go(func() {
 			for seed, more := c.take(); more && ctx.Err() == nil; seed, more = c.take() {
-				c.one(seed)
+				c.one(out, seed)
 			}
 		})
 	}
 	all.Wait()
 	bar.stop()
 	c.sum.Seconds = time.Since(c.begun).Seconds()
-	if err := c.report(out); err != nil || ctx.Err() == nil {
+	if err := c.report(ctx, out); err != nil || ctx.Err() == nil {
 		return err
 	}
 	return fmt.Errorf("interrupted after %d of %d runs", c.sum.Seeds, c.all())
@@ -100,7 +101,7 @@ func (c *campaign) take() (seed uint64, more bool) {
 	return c.from + i, true
 }
 
-func (c *campaign) one(seed uint64) {
+func (c *campaign) one(out io.Writer, seed uint64) {
 	o := world.Options{Seed: seed}
 	switch {
 	case c.planOf != nil:
@@ -125,17 +126,22 @@ func (c *campaign) one(seed uint64) {
 	}
 	if r.Violation != nil {
 		c.failed = append(c.failed, r)
+		if c.keepGoing { // shrinking takes long, and comes at the end
+			fmt.Fprintf(out, "%s: %v\n", r.Plan.Group(), r.Violation)
+		}
 	}
 }
 
 // report prints the results.
-func (c *campaign) report(out io.Writer) error {
+func (c *campaign) report(ctx context.Context, out io.Writer) error {
 	slices.SortFunc(c.failed, func(a, b result.Result) int { return cmp.Compare(a.Plan.Seed, b.Plan.Seed) })
 	if !c.keepGoing && len(c.failed) > 1 {
 		c.failed = c.failed[:1] // the others were running when the first one failed
 	}
 	for i := range c.failed {
-		c.sum.Violations = append(c.sum.Violations, sim.Explain(out, &c.failed[i], c.save))
+		begun := time.Now()
+		late := func() bool { return ctx.Err() != nil || c.shrinkFor > 0 && time.Since(begun) > c.shrinkFor }
+		c.sum.Violations = append(c.sum.Violations, sim.ExplainUntil(out, &c.failed[i], c.save, late))
 	}
 	c.sum.Merge(&result.Summary{}) // sorts
 	if c.json != "" {

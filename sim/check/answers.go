@@ -67,7 +67,7 @@ func knowsBefore(c *Command) error {
 		}
 	case stopEtcd:
 		if c.stopsForUpgrade() != nil {
-			return d.knows("stops its server for an upgrade", theGroup, theMembers|theLocks)
+			return c.unlessUnplanned(d.knows("stops its server for an upgrade", theGroup, theMembers|theLocks))
 		}
 	case removeMember:
 		if m := c.removesOther(); m != nil {
@@ -92,7 +92,7 @@ func knowsAfter(c *Command) error {
 	d := c.daemon
 	if c.added() {
 		if d.join.at == 0 || !d.relies() && !d.join.answered {
-			if c.served().GrantsLocks() {
+			if !d.excuses(noLocksWhileFull, !c.served().GrantsLocks()) {
 				return fmt.Errorf("%s adds itself, but has no answer that it holds the join lock", d.node)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -27,6 +28,9 @@ type Checker struct {
 	goals     goals
 	archived  archived
 
+	destructions int // of the fake etcd, when the copies were last listed
+	copyBuffer   []dataCopy
+
 	mutations int // commands that could change something
 	changes   int // those that succeeded: of etcd's members and keys, and of AWS
 }
@@ -35,7 +39,10 @@ type Checker struct {
 func New(w *world.World) *Checker {
 	return &Checker{
 		world: w, daemons: map[*world.Daemon]*daemon{}, instances: map[*world.Node]*instance{}, serving: map[uint64]bool{},
-		archived: archived{objects: map[string][]byte{}, folders: map[string]*folder{}, restored: map[uint64]bool{}, flushed: map[string]uint64{}},
+		archived: archived{
+			objects: map[string][]byte{}, folders: map[string]*folder{}, heads: map[string]ledger.Write{},
+			restored: map[uint64]bool{}, flushed: map[string]uint64{},
+		},
 	}
 }
 

@@ -52,10 +52,10 @@ func (c *Checker) Converge() (took time.Duration, excused string) {
 	q := &Quiet{check: c, world: w, begun: w.Now, since: map[due]time.Duration{}}
 	w.Trace.Say("", "all faults end: the cluster must become whole")
 	for q.pending = c.Pending(); q.pending != ""; q.pending = c.Pending() {
-		if excuse := c.BeyondRecovery(); excuse != "" && w.Now-q.begun > 2*time.Minute {
-			w.Trace.Say("", "excused: %s", excuse)
+		if e, why := c.beyondRecovery(); c.excuses(e, e != nil && w.Now-q.begun > 2*time.Minute) {
+			w.Trace.Say("", "excused: %s", why)
 			q.watchLoss()
-			return 0, excuse
+			return 0, why
 		}
 		q.ask(func(k *Check) func(*Quiet) error { return k.Quiet })
 		if w.Result.Violation != nil {
@@ -97,6 +97,11 @@ func staysWhole(q *Quiet) error {
 // BeyondRecovery says why a run is excused from converging: faults have destroyed so much data that no daemon can continue without an
 // operator. It looks at data, not at what daemons make of it.
 func (c *Checker) BeyondRecovery() string {
+	_, why := c.beyondRecovery()
+	return why
+}
+
+func (c *Checker) beyondRecovery() (*excuse, string) {
 	w := c.world
 	cluster := w.Served()
 	if cluster == nil {
@@ -120,34 +125,41 @@ func (c *Checker) BeyondRecovery() string {
 	}
 	switch {
 	case left == 0 && alive == 0 && w.Plan.Loss == states.NewOnTotalLoss:
-		return "" // the daemons must form a new cluster
+		return nil, "" // the daemons must form a new cluster
 	case left == 0 && alive == 0 && w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable():
-		return "" // or restore this one
+		return nil, "" // or restore this one
 	case left > 0 && left == alive && w.Plan.Recover > 0:
-		return "" // or continue with what is left
+		return nil, "" // or continue with what is left
 	case left < states.Quorum(voters):
-		return fmt.Sprintf("faults left the data of %d of %d voters", left, voters)
+		return majorityOfDataLost, fmt.Sprintf("faults left the data of %d of %d voters", left, voters)
 	case cluster.Undecided():
-		return "faults left members with different data, and no majority"
+		return noMajorityAgrees, "faults left members with different data, and no majority"
 	}
-	return ""
+	return nil, ""
 }
 
 // claimLost says why no cluster may ever form: before the first one served, an instance ended that the claim can name, or lost its data.
 // Whether the others are a majority of the claim is not checked: such runs are few, and are counted.
-func (c *Checker) claimLost() string {
+func (c *Checker) claimLost() (*excuse, string) {
 	for _, n := range c.world.Nodes {
 		if n.Terminated || n.DataDamaged || n.DiskLost || n.Etcd.SetAsideCopies() > 0 {
-			return "faults terminated instances or destroyed their data before the cluster had formed"
+			return lostBeforeForming, "faults terminated instances or destroyed their data before the cluster had formed"
 		}
 	}
-	return ""
+	return nil, ""
 }
 
 // watchLoss watches daemons whose cluster has lost its data.
 func (q *Quiet) watchLoss() {
 	cluster := q.world.Served()
-	if cluster == nil || cluster.HasQuorum() {
+	if cluster == nil {
+		return
+	}
+	if cluster.HasQuorum() {
+		q.world.Run(q.world.Now + lossWatch)
+		if err := reportsMissingWrites(q); err != nil {
+			q.world.Fail("S13", "%v", err)
+		}
 		return
 	}
 	q.world.Run(q.world.Now + time.Minute) // for commands that were sent before
@@ -166,9 +178,14 @@ func leavesLossAlone(q *Quiet) error {
 		return nil
 	}
 	remains := func(n *world.Node) bool { id, _ := n.Etcd.MemberID(); return id == q.lost.ID() && !n.Terminated }
-	if q.world.Plan.Loss != states.HaltOnTotalLoss && !slices.ContainsFunc(q.world.Nodes, remains) {
-		return nil // the last member was terminated meanwhile, so another cluster may replace this one
+	replaceable := q.world.Plan.Loss != states.HaltOnTotalLoss && !slices.ContainsFunc(q.world.Nodes, remains)
+	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) {
+		return err
 	}
+	return nil
+}
+
+func (q *Quiet) changedAfterLoss() error {
 	const lost = "a majority of the data is lost for good, but "
 	switch changes := q.check.changes - q.before.changes; {
 	case q.before.members != &q.lost.Members()[0] || changes != 0:

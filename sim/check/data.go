@@ -32,7 +32,11 @@ func (c *Checker) oneCluster() error {
 			c.upgrade = upgrade{} // the locks of the first cluster have ended with it
 		}
 		for _, n := range c.world.Nodes {
-			if id, _ := n.Etcd.MemberID(); !n.Terminated && c.serving[id] && !c.world.History.Replaced[id] && voterOf(n, c.world.Etcd.Cluster(id)) != nil && !c.downForLong(n) {
+			id, _ := n.Etcd.MemberID()
+			if n.Terminated || !c.serving[id] || voterOf(n, c.world.Etcd.Cluster(id)) == nil {
+				continue
+			}
+			if !c.excuses(clusterWasReplaced, c.world.History.Replaced[id]) && !c.excuses(pausedWithoutServer, c.downForLong(n)) {
 				return fmt.Errorf("cluster %x serves while %s still has data of cluster %x", cluster.ID(), n, id)
 			}
 		}
@@ -58,7 +62,6 @@ func (c *Checker) incident(invariant string) error {
 			continue
 		}
 		if invariant == "S2" && c.causedByFaults(i) {
-			c.world.Note("excused: " + string(i.Trouble))
 			continue
 		}
 		return fmt.Errorf("%s (cluster %x, member %x on %s)", i.Trouble, i.Cluster, i.Member, i.Instance)
@@ -70,7 +73,7 @@ func (c *Checker) incident(invariant string) error {
 // lose, or left less than a quorum of the data before any daemon could act. Until the claim is closed, which an AWS outage can delay, a
 // lone member cannot distinguish such a loss from a first start (docs/decisions).
 func (c *Checker) causedByFaults(i etcdfake.Incident) bool {
-	if !c.serving[i.Cluster] {
+	if c.excuses(neverServed, !c.serving[i.Cluster]) {
 		return true
 	}
 	cluster := c.world.Etcd.Cluster(i.Cluster)
@@ -83,11 +86,11 @@ func (c *Checker) causedByFaults(i etcdfake.Incident) bool {
 			continue
 		}
 		voters++
-		if n := c.world.Node(m.Key()); n != nil && !n.Terminated && !n.DiskLost && !n.DataDamaged {
+		if n := c.world.Node(m.Key()); n != nil && !n.Terminated && !n.DiskLost && (!n.DataDamaged || n.Etcd.IsForced()) {
 			kept++
 		}
 	}
-	return kept < states.Quorum(voters)
+	return c.excuses(majorityDestroyed, kept < states.Quorum(voters))
 }
 
 // majorityHeld is the cluster whose majority of the data this instance is needed for; 0 if there is none.

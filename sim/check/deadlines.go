@@ -140,11 +140,12 @@ func (q *Quiet) rests(n *world.Node) bool {
 	if c == nil || !n.On || n.Terminated || n.Etcd.Running() || ending(n) {
 		return false
 	}
-	if name := n.Etcd.Disk().Inspect().Name; name != "" && name != n.ID && !c.HasQuorum() {
+	id, member := n.Etcd.MemberID()
+	if id != c.ID() || listing(c, member) == unlisted || q.world.Time().Sub(n.Etcd.Process().Inspect().Exited) <= maxRest {
 		return false
 	}
-	id, member := n.Etcd.MemberID()
-	return id == c.ID() && listing(c, member) != unlisted && q.world.Time().Sub(n.Etcd.Process().Inspect().Exited) > maxRest
+	name := n.Etcd.Disk().Inspect().Name
+	return !q.check.excuses(foreignDataWaits, name != "" && name != n.ID && !c.HasQuorum())
 }
 
 // finishesUpgrade is L5, from the moment when nothing but the upgrade is left to do. A halt ends the upgrade.

@@ -22,8 +22,9 @@ func publishesVoters(c *Command) error {
 		for _, m := range c.served().Members() {
 			known = known || !m.Learner && m.Address == address
 		}
-		if at, ok := d.world.History.Removals[address]; ok && d.world.Now-c.before.slept-at < removalAge {
-			known = true
+		if at, ok := d.world.History.Removals[address]; ok && !known {
+			age := d.world.Now - at
+			known = d.excuses(removalNotPublished, age < removalAge) || d.excuses(decidedBeforePause, age-c.before.slept < removalAge)
 		}
 		if !known {
 			return fmt.Errorf("%s publishes %s, which is not the address of a voter", d.node.ID, address)

@@ -17,13 +17,15 @@ func completesHookInTime(c *Command) error {
 	switch {
 	case c.hook == world.LaunchingHook && (c.outcome == "CONTINUE") != voter:
 		return fmt.Errorf("%s completes the launch with %s, but is a voter: %v", n, c.outcome, voter)
-	case c.hook == world.TerminatingHook && n.Etcd.Running() && !d.endsWithGroup():
+	case c.hook == world.TerminatingHook && n.Etcd.Running() && !d.excuses(clusterEndsWithGroup, d.endsWithGroup()):
 		return fmt.Errorf("%s completes the termination while its server runs", n)
-	case c.hook == world.TerminatingHook && voter && d.flushes():
-		if revision := d.check.lacks(n); revision > 0 {
+	case c.hook == world.TerminatingHook && voter && d.flushes() && !n.Etcd.Running():
+		revision := d.check.lacks(n)
+		if revision == 0 {
+			d.check.archived.flushed[n.ID], _ = n.Etcd.MemberID()
+		} else if !d.excuses(noTimeToArchive, d.isOutOfTime()) {
 			return fmt.Errorf("%s completes the termination while revision %d is not archived", n, revision)
 		}
-		d.check.archived.flushed[n.ID], _ = n.Etcd.MemberID()
 	}
 	return nil
 }

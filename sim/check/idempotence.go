@@ -84,7 +84,7 @@ func (d *daemon) repeat(name string, do func()) {
 	do()
 	w.Repeating = false
 	r.after = takeSnapshot(d.node)
-	if r.before.locks.join == "" && r.after.locks.join == d.node.ID {
+	if d.excuses(joinLockLost, r.before.locks.join == "" && r.after.locks.join == d.node.ID) {
 		r.after.locks.join = "" // its lease had run out, or an operator had deleted it, and the daemon took it again
 	}
 	ask(d.check, &Command{daemon: d, name: name, repeated: r}, func(k *Check) func(*Command) error { return k.After })

@@ -44,9 +44,18 @@ func (c *Command) noteUpgradeLock() {
 
 // changesOwnLocks is C5.
 func changesOwnLocks(c *Command) error {
-	if !c.lock || !c.alone() {
+	if !c.lock || c.before.locks.cluster == nil || c.before.locks.cluster != c.after.cluster {
 		return nil
 	}
+	d, err := c.daemon, c.changedOthersLock()
+	if err == nil || d.excuses(decidedBeforePause, d.process.Slept != c.before.slept) || d.excuses(joinLockLost, !c.alone()) {
+		return nil
+	}
+	return err
+}
+
+// changedOthersLock returns an error if a lock of another instance has changed during the command.
+func (c *Command) changedOthersLock() error {
 	id, before, after := c.daemon.node.ID, &c.before.locks, &c.after
 	if err := c.changesOwn("upgrade lock", before.upgrade, after.upgrade); err != nil {
 		return err
@@ -92,8 +101,10 @@ func waitsForUpgrade(c *Command) error {
 
 // addsAfterUpgrade is C4 for additions: the join lock and the upgrade lock exclude each other.
 func addsAfterUpgrade(c *Command) error {
-	if c.added() && c.daemon.relies() {
-		return c.daemon.underUpgradeLock("adds itself", c.daemon.join.ttl)
+	if d := c.daemon; c.added() {
+		if err := d.underUpgradeLock("adds itself", d.join.ttl); err != nil && !d.excuses(joinLockLost, !d.relies()) {
+			return err
+		}
 	}
 	return nil
 }
@@ -101,8 +112,9 @@ func addsAfterUpgrade(c *Command) error {
 // underUpgradeLock returns an error if the upgrade lock was already held when the daemon decided.
 func (d *daemon) underUpgradeLock(what string, grace time.Duration) error {
 	u := &d.check.upgrade
-	if u.locked && d.world.Now-d.process.Slept-u.since > grace {
-		return fmt.Errorf("%s %s, although the upgrade lock has been held for %s", d.node, what, d.world.Now-u.since)
+	held := d.world.Now - u.since
+	if u.locked && held > grace && !d.excuses(decidedBeforePause, held-d.process.Slept <= grace) {
+		return fmt.Errorf("%s %s, although the upgrade lock has been held for %s", d.node, what, held)
 	}
 	return nil
 }

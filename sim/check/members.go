@@ -40,7 +40,7 @@ func sparesOthers(c *Command) error {
 	if c.replaces() {
 		seen := d.check.instance(d.world.Node(c.instance))
 		isVoter := slices.ContainsFunc(c.before.members, func(m states.Member) bool { return !m.Learner && m.Key() == c.instance })
-		if age := d.world.Now - seen.since; isVoter && seen.healthy && age > healthAge {
+		if age := d.world.Now - seen.since; isVoter && seen.healthy && !d.excuses(recoveredJustNow, age <= healthAge) && !d.wasPaused() {
 			return fmt.Errorf("%s replaces %s, whose member has been healthy for %s", d.node, c.instance, age)
 		}
 	}
@@ -74,11 +74,11 @@ func joinsAlone(c *Command) error {
 	if cluster.Version().HasLearners() && !c.learner {
 		return fmt.Errorf("%s adds itself as a voter", d.node)
 	}
-	if cluster.GrantsLocks() && d.join.at > 0 && d.join.answered && !d.relies() {
+	if d.join.at > 0 && d.join.answered && !d.relies() && !d.excuses(noLocksWhileFull, !cluster.GrantsLocks()) {
 		return fmt.Errorf("%s adds itself, but last held the join lock at %s", d.node, d.join.at)
 	}
 	i := slices.IndexFunc(c.before.members, func(m states.Member) bool { return m.Learner || !m.Started() })
-	if i >= 0 && d.process.Slept == 0 {
+	if i >= 0 && !d.wasPaused() {
 		return fmt.Errorf("%s adds itself while member %s is not a voter yet", d.node, c.before.members[i].Key())
 	}
 	return nil

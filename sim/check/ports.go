@@ -59,7 +59,7 @@ func (p checkedProcess) Stop() error {
 		return p.Process.Stop()
 	}
 	return c.run(func() error {
-		if c.stopsForUpgrade() != nil {
+		if c.stopsForUpgrade() != nil && !d.node.DataDamaged && d.node.Second == nil {
 			d.seen.stopped = true
 		}
 		return p.Process.Stop()
@@ -134,14 +134,7 @@ func (p checkedEtcd) Status(ctx context.Context, endpoint string) (effects.EtcdS
 func (p checkedEtcd) AddMember(ctx context.Context, endpoints []string, peerURL string, learner bool) (id uint64, err error) {
 	d := p.daemon
 	c := &Command{daemon: d, name: addMember, lane: "etcd", learner: learner}
-	add := func() error { id, err = p.Etcd.AddMember(ctx, endpoints, peerURL, learner); return err }
-	if served := d.world.Served(); !learner && served != nil && len(served.Members()) == 1 {
-		// A second voter takes the quorum until it runs. Without learners there is no other way to grow, so C1 does not forbid it.
-		defer d.world.Faults.Command(d.process, addMember)()
-		err = c.check(add)
-	} else {
-		err = c.run(add)
-	}
+	err = c.run(func() error { id, err = p.Etcd.AddMember(ctx, endpoints, peerURL, learner); return err })
 	if err != nil && c.added() {
 		d.world.Reached(result.AddAnswerLost)
 	}

@@ -47,18 +47,30 @@ func (d *daemon) knowsIdle(id string) bool {
 	return since > 0 && d.world.Now-since > idleAge
 }
 
-// keepsQuorum is C1. A stop is a signal: between the daemon's last look and the signal, other servers can fail or the daemon be paused.
+// keepsQuorum is C1.
 func keepsQuorum(c *Command) error {
-	if c.before.quorums == nil || c.name == stopEtcd && c.daemon.endsWithGroup() {
+	if c.before.quorums == nil {
 		return nil
 	}
-	after := c.daemon.quorums()
+	d := c.daemon
+	after := d.quorums()
 	for _, id := range slices.Sorted(maps.Keys(c.before.quorums)) {
-		if !after[id] && !c.daemon.world.History.Replaced[id] && (c.name != stopEtcd || c.daemon.process.Slept == 0 && !c.daemon.othersFailed()) {
-			return fmt.Errorf("%s: %q takes the quorum from cluster %x", c.daemon.node, c.name, id)
+		if !after[id] && !d.excuses(clusterWasReplaced, d.world.History.Replaced[id]) && !c.mayTakeQuorum() {
+			return fmt.Errorf("%s: %q takes the quorum from cluster %x", d.node, c.name, id)
 		}
 	}
 	return nil
+}
+
+// mayTakeQuorum reports whether the command is excused from C1. A stop is a signal: between the
+// daemon's last check and the signal, other servers can fail or the daemon be paused. A second
+// voter takes the quorum until it runs, and without learners there is no other way to grow.
+func (c *Command) mayTakeQuorum() bool {
+	d := c.daemon
+	if c.name == stopEtcd {
+		return d.excuses(clusterEndsWithGroup, d.endsWithGroup()) || d.wasPaused() || d.excuses(otherFailedJustNow, d.othersFailed())
+	}
+	return d.excuses(noLearners, c.name == addMember && !c.learner && len(c.before.members) == 1)
 }
 
 // endsWithGroup reports whether the cluster ends with its group: then each instance stops its server, and archives what that has.
@@ -84,25 +96,27 @@ func replacesOnlyUnhealthy(c *Command) error {
 		return nil
 	}
 	d := c.daemon
-	voters, healthy := 0, 0
+	voters, healthy, recently := 0, 0, 0
 	for _, m := range c.before.members {
 		if m.Learner {
 			continue
 		}
 		voters++
 		if n := d.world.Node(m.Key()); n != nil && n.ID != c.instance {
-			if seen := d.check.instance(n); seen.healthy || d.world.Now-seen.since < healthAge {
+			if seen := d.check.instance(n); seen.healthy {
 				healthy++
+			} else if d.world.Now-seen.since < healthAge {
+				recently++
 			}
 		}
 	}
-	if healthy < voters-1 {
+	if healthy < voters-1 && !d.excuses(otherFailedJustNow, healthy+recently >= voters-1) && !d.wasPaused() {
 		return fmt.Errorf("%s replaces %s, although only %d of %d other voters are healthy", d.node, c.instance, healthy, voters-1)
 	}
 	return nil
 }
 
-// replaces reports whether the command replaces an instance. What a daemon decided before a pause is not checked.
+// replaces reports whether the command replaces an instance.
 func (c *Command) replaces() bool {
-	return c.name == replaceInstance && c.served() != nil && c.daemon.world.Node(c.instance) != nil && c.daemon.process.Slept == 0
+	return c.name == replaceInstance && c.served() != nil && c.daemon.world.Node(c.instance) != nil
 }

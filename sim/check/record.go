@@ -51,7 +51,7 @@ var allowed = [recordings][listings]holder{
 func explainsRecord(c *Command) error {
 	n := c.daemon.node
 	id, member := n.Etcd.MemberID()
-	if c.before.quorums == nil || id == 0 || n.RecordDamaged {
+	if c.before.quorums == nil || id == 0 {
 		return nil
 	}
 	cluster := c.daemon.world.Etcd.Cluster(id)
@@ -64,7 +64,7 @@ func explainsRecord(c *Command) error {
 		r = joinedRecord
 	}
 	l, h := listing(cluster, member), c.daemon.upgradeLockIs(cluster, member)
-	if allowed[r][l]&h == 0 {
+	if allowed[r][l]&h == 0 && !c.daemon.excuses(recordDamaged, n.RecordDamaged) {
 		return fmt.Errorf("%s has %s beside its data, is %s in cluster %x, and the upgrade lock is %s", n, r, l, id, h)
 	}
 	return nil

@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -23,16 +24,17 @@ type Check struct {
 // checks are all invariants: S is safety of the cluster, C is what a command must not do, L is what must happen in time, A is the archive. The
 // letters and numbers are those of a larger catalogue, so they have gaps.
 var checks = []Check{
-	{ID: "S1", Event: (*Checker).oneCluster, Says: "a second cluster never serves while an instance that is not terminated has a voter's data of the first, unless a paused daemon has left that without a server for two minutes; and then never serves beside the second"},
+	{ID: "S1", Event: (*Checker).oneCluster, Says: "a second cluster never serves while an instance that is not terminated has a voter's data of the first, and the first never serves beside the second"},
 	{ID: "S2", Event: (*Checker).losesNoData, Before: keepsMajorityOfData, Says: "no acknowledged write is lost, no member returns under its old ID with an empty disk, and no readable data that makes the majority is set aside"},
 	{ID: "S3", Before: changesOneServer, Says: "no voter's server is stopped for an upgrade while another that was stopped so does not serve yet, and only the holder of the upgrade lock starts another minor than ran on the data"},
 	{ID: "S4", Event: (*Checker).oneServerEach, Says: "no two servers run as the same member, and none runs on data that was restored or copied by hand under the record of its member"},
 	{ID: "S6", Event: (*Checker).versionsFit, Says: "the servers of a cluster run the same minor or neighbours, and the cluster version changes by one minor, and back only during a downgrade"},
-	{ID: "S7", After: publishesVoters, Says: "the DNS address record is never empty, and has addresses of voters only (for 30 s also that of a voter that is being removed)"},
+	{ID: "S7", After: publishesVoters, Says: "the DNS address record is never empty, and has addresses of voters only"},
 	{ID: "S8", After: explainsRecord, Says: "the record beside the data, the member list and the upgrade lock fit together, as the allow-list in record.go says"},
 	{ID: "S10", Event: (*Checker).membersConnect, Says: "any two servers of a cluster can connect to each other, whatever each of them has of TLS"},
 	{ID: "S11", Quiet: unites, Says: "one minute after the last fault, no two histories of one cluster serve; until then the network can separate them, or the daemon of the member that was forced cannot run"},
-	{ID: "S12", Before: keepsLastCopy, Says: "no daemon deletes the last copy of an acknowledged write: another disk or the archive has it"},
+	{ID: "S12", Event: (*Checker).keepsEveryWrite, Before: keepsLastCopy, After: keptLastCopy, Says: "every write that was acknowledged to a client exists, by content, on a disk or in the archive"},
+	{ID: "S13", End: reportsMissingWrites, Says: "if the serving cluster lacks an acknowledged write that a disk or the archive has, a standing report says so"},
 	{ID: "S9", Says: "a daemon takes declared edges only, its decision reaches a fixed point, and it starts with a valid configuration"}, // package world reports it
 	{ID: "C1", Before: replacesOnlyUnhealthy, After: keepsQuorum, Says: "no command takes the quorum from a cluster, and no instance is replaced while another voter is unhealthy"},
 	{ID: "C2", Before: stopsWhenHealthy, Says: "a server is stopped for an upgrade only while the other healthy voters are a quorum, every member is a started voter, they are as many as the group wants, and no alarm is raised"},
@@ -55,7 +57,7 @@ var checks = []Check{
 	{ID: "L7", End: leavesLossAlone, Says: "after a majority of the data is lost for good, daemons change nothing, form no new cluster, and report it"},
 	{ID: "A1", Archived: archivesExactly, Says: "the archive contains exactly what the cluster has committed: each revision once, and without gaps but those that begin with a compacted revision"},
 	{ID: "A2", Archived: overwritesNothing, Says: "no object of the archive is ever overwritten"},
-	{ID: "A3", Second: (*Checker).archivesInTime, End: archivedAtLast, Says: "everything older than 90 s can be restored, or than six minutes after a gap, unless something hinders the writer"},
+	{ID: "A3", Second: (*Checker).archivesInTime, End: archivedAtLast, Says: "everything older than 90 s can be restored, or than six minutes after a gap"},
 	{ID: "A4", Event: (*Checker).restoresAll, Says: "a restored cluster begins with everything that was archived, and with every acknowledged write if its group was scaled to zero"},
 	{ID: "A5", Archived: findsNoDamage, Says: "no verification finds damage in the archive"},
 }
@@ -77,6 +79,11 @@ func Table() string {
 	for i := range checks {
 		c := &checks[i]
 		fmt.Fprintf(&b, "%-4s %s\n     checked %s\n", c.ID, c.Says, c.when())
+		for _, e := range allExcuses {
+			if slices.Contains(strings.Split(e.invariant, ", "), c.ID) {
+				fmt.Fprintf(&b, "     excused if %s\n", e.when)
+			}
+		}
 	}
 	return b.String()
 }

@@ -64,13 +64,18 @@ func (c *Command) stopsForUpgrade() *states.Member {
 	if cluster, runs := n.Etcd.MemberID(); runs != m.ID || c.daemon.world.History.Replaced[cluster] {
 		return nil // its server runs as another's member, on a copy of that one's data, or in a cluster that was replaced
 	}
-	if n.DataDamaged {
-		return nil // somebody has made it a cluster of its own
-	}
-	if n.Second != nil {
-		return nil // both own the lock, and one releases it while the other relies on it: the lock on the data directory prevents that
-	}
 	return m
+}
+
+// unlessUnplanned returns the violation of a stop, unless the stop is no upgrade: the server was
+// forced to be a cluster of its own. Or two daemons own the lock, and one releases it while the other
+// relies on it.
+func (c *Command) unlessUnplanned(violation error) error {
+	d := c.daemon
+	if violation == nil || d.excuses(stopsReplacedData, d.node.DataDamaged) || d.excuses(secondDaemon, d.node.Second != nil) {
+		return nil
+	}
+	return violation
 }
 
 // changesOneServer is S3. A record that a fault has damaged can name another minor: etcd refuses it, and the daemon finds out. No server
@@ -80,7 +85,7 @@ func changesOneServer(c *Command) error {
 	if c.stopsForUpgrade() != nil {
 		for _, other := range c.daemon.world.Nodes {
 			if c.daemon.check.instance(other).stopped && other != n && !servesAgain(other, cluster) {
-				return fmt.Errorf("%s stops its server while %s has not served since its daemon stopped it", n, other)
+				return c.unlessUnplanned(fmt.Errorf("%s stops its server while %s has not served since its daemon stopped it", n, other))
 			}
 		}
 	}
@@ -88,8 +93,11 @@ func changesOneServer(c *Command) error {
 		return nil
 	}
 	ran := n.Etcd.Ran().MinorOf()
-	excused := n.RanBefore.Known() || n.DataDamaged || n.Second != nil
-	if owner := cluster.UpgradeOwner(); ran.Known() && ran != c.start.Minor && owner != n.ID && !excused {
+	d, owner := c.daemon, cluster.UpgradeOwner()
+	switch {
+	case !ran.Known() || ran == c.start.Minor || owner == n.ID:
+	case d.excuses(recordNamesOtherMinor, n.RanBefore.Known() || n.DataDamaged), d.excuses(secondDaemon, n.Second != nil):
+	default:
 		return fmt.Errorf("%s starts etcd %s on data of %s, but %q holds the upgrade lock", n, c.start.Minor, ran, owner)
 	}
 	return nil
@@ -106,8 +114,13 @@ func stopsWhenHealthy(c *Command) error {
 		why = fmt.Sprintf("the cluster has %d members, and the groups want %s", voters, d.seen.capacity)
 	}
 	openAt := d.check.upgrade.openAt
-	if why != "" && (openAt == 0 || d.world.Now-d.process.Slept-openAt > gateAge) {
-		return fmt.Errorf("%s stops its server for an upgrade: %s, for %s", d.node, why, d.world.Now-openAt)
+	closed := d.world.Now - openAt
+	switch {
+	case why == "":
+	case openAt != 0 && d.excuses(otherFailedJustNow, closed <= gateAge):
+	case openAt != 0 && d.excuses(decidedBeforePause, closed-d.process.Slept <= gateAge):
+	default:
+		return c.unlessUnplanned(fmt.Errorf("%s stops its server for an upgrade: %s, for %s", d.node, why, closed))
 	}
 	return nil
 }
@@ -146,9 +159,9 @@ func stopsUnderLock(c *Command) error {
 	minor := n.Etcd.Runs().MinorOf()
 	switch {
 	case lock.Owner != n.ID || lock.Member != m.ID || lock.From != minor:
-		return fmt.Errorf("%s stops etcd %s of member %x, but the upgrade lock belongs to %q, for member %x from %s", n, minor, m.ID, lock.Owner, lock.Member, lock.From)
+		return c.unlessUnplanned(fmt.Errorf("%s stops etcd %s of member %x, but the upgrade lock belongs to %q, for member %x from %s", n, minor, m.ID, lock.Owner, lock.Member, lock.From))
 	case c.before.locks.halt.Revision != 0:
-		return fmt.Errorf("%s stops its server for an upgrade that is halted", n)
+		return c.unlessUnplanned(fmt.Errorf("%s stops its server for an upgrade that is halted", n))
 	}
 	return nil
 }
@@ -162,7 +175,7 @@ func haltsForCause(c *Command) error {
 		return nil
 	}
 	n := c.daemon.node
-	if exits := n.Etcd.Process().Inspect().Exits; exits < failedInARow && c.daemon.process.Slept == 0 && n.Second == nil {
+	if exits := n.Etcd.Process().Inspect().Exits; exits < failedInARow && !c.daemon.wasPaused() && !c.daemon.excuses(secondDaemon, n.Second != nil) {
 		return fmt.Errorf("%s halts all upgrades, although its server has failed only %d times in a row", n, exits)
 	}
 	return nil

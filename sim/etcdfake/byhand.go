@@ -40,14 +40,15 @@ func (c *Cluster) fork(d *disk) *Cluster {
 	f := &Cluster{
 		world: c.world, id: c.id, token: c.token, from: origin, index: d.index, acked: min(c.acked, d.index), configs: []config{{d.index, now, own}},
 		removed: removed, begun: slices.Clone(c.begun), locks: slices.Clone(c.locks), keys: slices.Clone(c.keys), keyed: c.keyed,
-		history: c.history, compacted: c.compacted, auth: c.auth, protected: c.protected, term: c.term,
+		history: d.content, compacted: c.compacted, auth: c.auth, protected: c.protected, term: c.term,
 		version: c.version, versionIndex: min(c.versionIndex, d.index), versionAt: c.versionAt,
 	}
 	for kind := range c.entries {
 		f.entries[kind] = slices.Clone(c.entries[kind])
 	}
 	f.forget(d.index)
-	f.history.revisions = slices.Clip(f.history.revisions[:f.revisionAt(d.index)-f.history.Begin()])
+	f.history.revisions = slices.Clip(f.history.revisions)
+	f.compacted = min(f.compacted, f.history.Last())
 	origin.forks = append(origin.forks, f)
 	return f
 }
@@ -97,6 +98,7 @@ func (w *World) replaceData(instanceID string, with func(disk) disk) {
 	d := with(*n.disk)
 	d.record, d.earlier, d.encryption, d.keyed = n.disk.record, n.disk.earlier, n.disk.encryption, n.disk.keyed
 	n.disk = &d
+	w.destructions++
 	w.settle()
 }
 
@@ -105,6 +107,9 @@ func (n *Node) copyData() disk {
 	d := *n.disk
 	if n.proc != nil {
 		d.index = n.proc.index()
+		if n.proc.synced {
+			d.content = d.cluster.history
+		}
 	}
 	d.late = nil
 	return d
@@ -132,6 +137,8 @@ func (c *Cluster) IsSplit() bool {
 
 // OnlyCopy is a cluster, and the last of its acknowledged revisions that no disk has but what is set aside on this instance to be deleted;
 // nil if there is none.
+//
+// Deprecated: it trusts the history of the fake. Compare [Node.Contents] with what clients wrote.
 func (n *Node) OnlyCopy() (*Cluster, int64) {
 	for _, d := range n.aside {
 		if d.state != states.DiskMember || d.damage != intact || d.wrong != 0 {
@@ -169,4 +176,10 @@ func (d *disk) shared(c *Cluster) uint64 {
 		}
 	}
 	return common
+}
+
+// IsForced reports whether the data directory is readable, and that of a server that was forced.
+func (n *Node) IsForced() bool {
+	d := n.disk
+	return d.state == states.DiskMember && d.damage == intact && !d.swapped() && d.cluster.from != nil
 }

@@ -212,9 +212,18 @@ func (v peersView) Data(_ context.Context, address string, revision int64) (effe
 
 // Write is a client's write through the server at an address. If the error is nil the write is acknowledged, and must never be lost.
 func (w *World) Write(address string) error {
-	n := w.byAddress[address]
-	if n == nil {
-		return errUnreachable
+	c, err := w.writableAt(address)
+	if err == nil {
+		c.write(c.clientWrite()...)
+		c.acked = c.index
+	}
+	return err
+}
+
+// writableAt returns the cluster that accepts a write at an address.
+func (w *World) writableAt(address string) (*Cluster, error) {
+	if w.byAddress[address] == nil {
+		return nil, errUnreachable
 	}
 	w.Advance()
 	p, err := w.route(address, address, ClientPort)
@@ -222,10 +231,7 @@ func (w *World) Write(address string) error {
 		err = p.writes(false)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	c := p.disk.cluster
-	c.write(c.clientWrite()...)
-	c.acked = c.index
-	return nil
+	return p.disk.cluster, nil
 }

@@ -42,7 +42,8 @@ type Cluster struct {
 	auth       uint64    // auth revision
 	watches    []*Watch
 	alarms     []alarm
-	filled     bool // clients have written more than the quota permits
+	filled     bool  // clients have written more than the quota permits
+	freedAt    int64 // the revision that has deleted that data, until it is compacted; else 0
 	fullUntil  time.Time
 
 	protected bool // authentication is on

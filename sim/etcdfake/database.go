@@ -38,7 +38,7 @@ func (p *process) database() (d states.Database) {
 // old revisions, it ends when each member has defragmented its database, and the alarm is disarmed.
 func (c *Cluster) Fill(member uint64, needed bool) {
 	c.Raise(NoSpace, member)
-	c.filled = needed
+	c.filled, c.freedAt = needed, 0
 	for _, p := range c.procs {
 		p.disk.bloated = !needed
 	}
@@ -76,4 +76,27 @@ func (c *client) Disarm(_ context.Context, endpoints []string, alarm string) err
 		}
 		return nil
 	})
+}
+
+// DeleteData is one request that deletes the keys with which clients have filled the database. It
+// reports whether they are gone. The keys take their space until that revision is
+// compacted, and the files stay as large until they are defragmented.
+func (c *Cluster) DeleteData() bool {
+	c.world.Advance()
+	if c.filled && c.freedAt == 0 && c.writable && !c.Alarmed(CorruptAlarm) {
+		c.write(deletion("bulk"))
+		c.freedAt = c.history.Last()
+	}
+	return !c.filled || c.freedAt != 0
+}
+
+// free frees the space of deleted keys after a compaction.
+func (c *Cluster) free() {
+	if c.freedAt == 0 || c.compacted < c.freedAt {
+		return
+	}
+	for _, p := range c.procs {
+		p.disk.bloated = p.disk.bloated || c.filled
+	}
+	c.filled, c.freedAt = false, 0
 }

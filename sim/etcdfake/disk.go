@@ -13,6 +13,7 @@ type disk struct {
 	cluster  *Cluster
 	member   uint64
 	index    uint64          // length of the log on it; behind while its process is in sync, see [process.index]
+	content  History         // what that log has written
 	snapshot uint64          // index of the last snapshot on it: the log has no older entries
 	ran      states.Version  // the server that ran on it last
 	applied  uint64          // after a crash, how much of the log its database has; 0: all

@@ -13,6 +13,7 @@ import (
 type History struct {
 	restored  *Data // what it begins with; nil: nothing, at revision 1
 	revisions []Revision
+	v2        string // the value of [LedgerKey] in the v2 store
 }
 
 // Revision is what one revision has changed.
@@ -92,6 +93,7 @@ func (c *Cluster) Compact() (done bool) {
 	if c.writable {
 		c.purge(c.world.Now())
 		c.compacted = c.history.Last()
+		c.free()
 	}
 	return c.writable
 }
@@ -137,9 +139,11 @@ func (c *Cluster) loseHistory(length uint64) {
 }
 
 // revisionAt is the last revision in a log of this length.
-func (c *Cluster) revisionAt(length uint64) int64 {
-	last := c.history.Last()
-	for last > c.history.Begin() && c.history.At(last).index > length {
+func (c *Cluster) revisionAt(length uint64) int64 { return c.history.revisionAt(length) }
+
+func (h History) revisionAt(length uint64) int64 {
+	last := h.Last()
+	for last > h.Begin() && h.At(last).index > length {
 		last--
 	}
 	return last

@@ -126,6 +126,7 @@ func (c *client) Compact(_ context.Context, endpoints []string, revision int64) 
 		cluster := p.disk.cluster
 		cluster.compacted = max(cluster.compacted, revision)
 		cluster.grow(1)
+		cluster.free()
 		return nil
 	})
 }

@@ -59,6 +59,9 @@ func (p *process) index() uint64 {
 func (p *process) detach() {
 	p.snapshots()
 	p.disk.index = p.index()
+	if p.synced {
+		p.disk.content = p.disk.cluster.history
+	}
 	p.synced, p.syncs = false, time.Time{}
 }
 

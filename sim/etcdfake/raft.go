@@ -115,6 +115,7 @@ func (c *Cluster) truncate(p *process) {
 	c.forget(length)
 	c.keys = slices.DeleteFunc(c.keys, func(k effects.EtcdKey) bool { return k.Revision > int64(length) })
 	c.loseHistory(length)
+	c.history.v2 = p.disk.content.v2
 	for c.versionIndex > length {
 		c.version, c.versionIndex = states.MinorVersion{}, 0
 		if last := len(c.versions) - 1; last >= 0 {

@@ -32,6 +32,7 @@ func (w *World) Spoil(instanceID string, damage Damage) {
 	w.Crash(instanceID)
 	if n := w.find(instanceID); n != nil && n.disk.state == states.DiskMember {
 		n.disk.damage = damage
+		w.destructions++
 		w.settle()
 	}
 }
@@ -41,6 +42,7 @@ func (w *World) Tear(instanceID string) {
 	w.Crash(instanceID)
 	if n := w.find(instanceID); n != nil && n.disk.state == states.DiskMember {
 		n.disk.state, n.disk.damage = states.DiskBroken, BadLog
+		w.destructions++
 		w.settle()
 	}
 }
@@ -56,6 +58,7 @@ func (w *World) LoseDisk(instanceID string) {
 	w.Crash(instanceID)
 	if n := w.find(instanceID); n != nil {
 		n.disk, n.aside, n.kept = &disk{state: states.DiskEmpty}, nil, nil
+		w.destructions++
 		w.settle()
 	}
 }
@@ -71,6 +74,7 @@ func (w *World) CopyDisk(from, to string) {
 	}
 	d := source.copyData()
 	target.disk = &d
+	w.destructions++
 	w.settle()
 }
 

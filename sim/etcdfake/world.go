@@ -29,17 +29,18 @@ type World struct {
 	// Large is how long a new member takes to receive a database of gigabytes; zero for a small one. It can be changed at any time.
 	Large time.Duration
 
-	nodes     []*Node          // in order of appearance
-	byAddress map[string]*Node // never ranged over
-	clusters  []*Cluster       // in order of appearance
-	links     map[link]linkState
-	cutLinks  []link // in order; some can be restored since
-	incidents []Incident
-	next      time.Time // when something becomes due; zero if nothing does
-	lastPID   int
-	wrongs    int // how often the data of a member was changed
-	lastLease int64
-	revision  uint64
+	nodes        []*Node          // in order of appearance
+	byAddress    map[string]*Node // never ranged over
+	clusters     []*Cluster       // in order of appearance
+	links        map[link]linkState
+	cutLinks     []link // in order; some can be restored since
+	incidents    []Incident
+	next         time.Time // when something becomes due; zero if nothing does
+	lastPID      int
+	wrongs       int // how often the data of a member was changed
+	lastLease    int64
+	destructions int
+	revision     uint64
 }
 
 // New makes an empty world.

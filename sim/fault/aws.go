@@ -261,3 +261,24 @@ func MaxStale(p *plan.Plan) time.Duration {
 	}
 	return 0
 }
+
+// ServiceDown makes one AWS service unavailable for a while.
+func ServiceDown(w *world.World, service string, lasts time.Duration) {
+	if service != "kms" {
+		w.Cloud.Refuse(awsfake.Unavailable, awsfake.Who{Service: service}, lasts)
+		return
+	}
+	w.Unsigned = true
+	w.Lasts(lasts, func() { w.Unsigned = false })
+}
+
+// Services are the AWS services that a daemon uses.
+var Services = []string{"ec2", "autoscaling", "route53", "s3", "kms"}
+
+// joinInOutage replaces an instance while one service is down.
+func joinInOutage(f *Injector, n *world.Node, e plan.Fault) {
+	if f.keepsQuorumLater(n) && f.begin(nil, e, nil) {
+		ServiceDown(f.world, e.What, time.Duration(e.For))
+		n.Terminate()
+	}
+}

@@ -1,6 +1,9 @@
 package fault
 
 import (
+	"slices"
+	"time"
+
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
@@ -57,5 +60,72 @@ func byHand(do func(*world.Node) bool) happenFunc {
 func copyByHand(f *Injector, n *world.Node, e plan.Fault) {
 	if from := f.world.RunningNode(e.Other); from != nil {
 		byHand(func(to *world.Node) bool { return CopyData(from, to) })(f, n, e)
+	}
+}
+
+// What an operator does during a quorum loss.
+const (
+	forceOne      = "force"
+	forceWipe     = "force, one disk lost"
+	forceTwo      = "force two"
+	forceAfterEnd = "force, the others terminated"
+	restoreOne    = "restore data"
+)
+
+func drawRepair(f *Injector, s *plan.Random, e *plan.Fault) bool {
+	e.Size = s.Below(60)
+	return oneOf(forceOne, forceOne, forceWipe, forceTwo, forceAfterEnd, restoreOne)(f, s, e)
+}
+
+// repairByHand is a quorum loss, and an operator who repairs it with etcd's own tools. The instance
+// that is left was cut off for some seconds before, so it lacks the last writes. The others come
+// back when the fault ends, unless they are terminated.
+func repairByHand(f *Injector, n *world.Node, e plan.Fault) {
+	others := slices.DeleteFunc(f.world.Running(), func(other *world.Node) bool { return other == n })
+	if len(others) < 2 || !f.keepsQuorumLater(n) || !f.begin(nil, e, nil) {
+		return
+	}
+	heal := f.world.Network.Cut(f.world.Network.Between(func(a, b *world.Node) bool { return (a == n) != (b == n) }))
+	f.world.Lasts(time.Duration(e.Size)*time.Second, func() {
+		heal()
+		if !f.active {
+			return
+		}
+		if e.What == forceTwo {
+			others = others[1:]
+		}
+		f.takeDown(others, &e)
+		f.world.At(operatorDelay, func() { f.repair(n, &e) })
+	})
+}
+
+// operatorDelay is how long the operator takes to react.
+const operatorDelay = 30 * time.Second
+
+func (f *Injector) takeDown(nodes []*world.Node, e *plan.Fault) {
+	for i, n := range nodes {
+		switch {
+		case e.What == forceAfterEnd:
+			f.endInstance(n)
+		case e.What == forceWipe && i == 0:
+			ReplaceDisk(n)
+		default:
+			f.stopFor(n, time.Duration(e.For))
+		}
+	}
+}
+
+func (f *Injector) repair(n *world.Node, e *plan.Fault) {
+	if !f.active || !n.On {
+		return
+	}
+	if e.What == restoreOne {
+		RestoreData(n)
+		return
+	}
+	Force(n)
+	running := f.world.Running()
+	if i := slices.IndexFunc(running, func(other *world.Node) bool { return other != n }); e.What == forceTwo && i >= 0 {
+		Force(running[i])
 	}
 }

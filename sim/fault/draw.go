@@ -11,6 +11,9 @@ import (
 // longQuiet is the part of the runs in which the cluster must not change for a day: that shows what happens once an hour.
 const longQuiet = 1.0 / 500
 
+// defaultStack is the part of the runs whose group is that of the CloudFormation template.
+const defaultStack = 0.56
+
 // Draw draws the plan of a seed.
 func Draw(seed uint64) plan.Plan {
 	chance := func(name string, p float64) bool { return plan.NewRandom(seed, name).Chance(p) }
@@ -20,7 +23,7 @@ func Draw(seed uint64) plan.Plan {
 		Nodes: []int{1, 3, 3, 3, 5}[s.Below(5)],
 		Chaos: plan.Span(s.Between(10*time.Minute, 40*time.Minute)),
 		Quiet: plan.Span(20 * time.Minute),
-		Claim: []string{"route53", "route53", "route53", "s3"}[s.Below(4)],
+		Claim: []string{"route53", "s3"}[s.Below(2)], // of the runs without the default stack
 		Loss:  states.HaltOnTotalLoss,
 	}
 	if chance("a day", longQuiet) {
@@ -42,6 +45,9 @@ func Draw(seed uint64) plan.Plan {
 	if !p.Old && chance("archive", 0.25) { // restored data needs 3.1
 		p.Loss = states.RestoreOnTotalLoss      // the default then
 		p.Archive = plan.Span(15 * time.Second) // every write of clients, which come every 2 s, would need an object of its own with a shorter one
+	}
+	if !p.Old && chance("default stack", defaultStack) {
+		p.UseDefaultStack()
 	}
 	p.Long = p.Newer > 0 && !p.Old && chance("long", 0.4)
 	if p.Nodes > 1 && !p.Old && p.Regions < 2 && chance("rekey", 0.15) {

@@ -338,3 +338,22 @@ func loseWrite(f *Injector, _ *world.Node, e plan.Fault) {
 		f.world.Etcd.Forget(c)
 	}
 }
+
+// fillThenDelete is a client that fills the database, and an operator who follows the advice of the
+// report: one request deletes those keys. Nothing else is written, and the rest is left to the daemons.
+func fillThenDelete(f *Injector, n *world.Node, e plan.Fault) {
+	c := f.world.Served()
+	if c == nil || c.Version().Less(states.MinorVersion{Major: 3, Minor: 4}) || c.Alarmed() {
+		return
+	}
+	var remove func()
+	remove = func() {
+		if c.Alarmed(etcdfake.NoSpace) && !c.DeleteData() {
+			f.world.At(5*time.Second, remove)
+		}
+	}
+	if f.begin(nil, e, remove) {
+		_, member := n.Etcd.MemberID()
+		c.Fill(member, true)
+	}
+}

@@ -126,15 +126,19 @@ func stopInstance(f *Injector, n *world.Node, e plan.Fault) {
 		return
 	}
 	f.record(e)
-	f.suspend("HealthCheck", "ReplaceUnhealthy")
-	_, _ = f.world.Cloud.EC2(world.Operator).StopInstances(context.Background(), &ec2.StopInstancesInput{InstanceIds: []string{n.ID}})
+	f.stopFor(n, time.Duration(e.For))
 	if e.What == diskLost {
 		n.RejoinGoal = result.EmptyRejoined
 		n.DataDamaged = false
 		n.DiskLost = true
 		f.world.At(time.Second, func() { f.world.Etcd.LoseDisk(n.ID) })
 	}
-	f.world.Lasts(max(world.ShutdownDelay+time.Second, time.Duration(e.For)), func() { f.startInstance(n.ID) })
+}
+
+func (f *Injector) stopFor(n *world.Node, lasts time.Duration) {
+	f.suspend("HealthCheck", "ReplaceUnhealthy")
+	_, _ = f.world.Cloud.EC2(world.Operator).StopInstances(context.Background(), &ec2.StopInstancesInput{InstanceIds: []string{n.ID}})
+	f.world.Lasts(max(world.ShutdownDelay+time.Second, lasts), func() { f.startInstance(n.ID) })
 }
 
 // startInstance starts a stopped instance, once it has stopped.
@@ -154,4 +158,54 @@ func drawStop(f *Injector, s *plan.Random, e *plan.Fault) bool {
 		e.What = diskLost
 	}
 	return keepsData(f, s, e)
+}
+
+// Who notices that an instance hangs.
+const (
+	statusCheck = "status check fails"
+	unnoticed   = "status check passes"
+)
+
+// HangInstance lets an instance hang until it is terminated or rebooted. If noticed is set, its
+// status check fails too.
+func HangInstance(n *world.Node, noticed bool) {
+	n.Hang()
+	var fail func()
+	fail = func() { // again and again, because AWS recovers when the faults end
+		if n.Hung && !n.Terminated {
+			n.World.Cloud.FailHealthCheck(n.ID, time.Hour)
+			n.World.At(10*time.Second, fail)
+		}
+	}
+	if noticed {
+		fail()
+	}
+}
+
+// hangInstance does not end with the other faults: the instance must be replaced.
+func hangInstance(f *Injector, n *world.Node, e plan.Fault) {
+	if e.Reckless || f.keepsQuorum(n) {
+		f.record(e)
+		HangInstance(n, e.What == statusCheck || f.world.Plan.Replace == 0)
+	}
+}
+
+func drawHang(f *Injector, s *plan.Random, e *plan.Fault) bool {
+	e.What = statusCheck
+	if f.world.Plan.Replace > 0 && s.Chance(0.5) {
+		e.What = unnoticed
+	}
+	return keepsData(f, s, e)
+}
+
+// freezeInstance is a virtual machine that is suspended, and then continues with what it knew before.
+func freezeInstance(f *Injector, n *world.Node, e plan.Fault) {
+	possible := n.Daemon.Agent != nil && !n.Daemon.Paused && (e.Reckless || f.keepsQuorum(n))
+	if !possible || !f.begin(n, e, func() { hang(n, false) }) {
+		return
+	}
+	hang(n, true)
+	n.Daemon.Pause(time.Duration(e.For), func() {})
+	n.MayEndUntil = f.world.Now + time.Duration(e.For) + time.Minute
+	f.world.Cloud.FailHealthCheck(n.ID, time.Duration(e.For))
 }

@@ -47,6 +47,10 @@ type Plan struct {
 
 	Hook bool `json:"hook"` // the group has both lifecycle hooks: a launch waits for a healthy voter, and instances have a minute to leave
 
+	// Stack says that the group is as the CloudFormation template creates it: encrypted, with the
+	// maintenance policy, and with the timeouts of its hooks. See [Plan.UseDefaultStack].
+	Stack bool `json:"default_stack,omitempty"`
+
 	Mode  Mode   `json:"mode,omitempty"`
 	Rates []Rate `json:"rates"` // how often each class of faults strikes
 
@@ -69,6 +73,11 @@ const (
 	Single Mode = "single" // one class, whose effects nothing hides
 	Calm   Mode = "calm"   // none
 )
+
+// UseDefaultStack makes the group that of the CloudFormation template, with the daemon's defaults.
+func (p *Plan) UseDefaultStack() {
+	p.Stack, p.Hook, p.Claim, p.Archive, p.Loss = true, true, "route53", Span(5*time.Second), states.RestoreOnTotalLoss
+}
 
 // Makes reports whether the run can have faults of a class.
 func (p *Plan) Makes(k Kind) bool {
@@ -93,6 +102,9 @@ func (p *Plan) Group() string {
 	s := fmt.Sprintf("seed %d: %d nodes, claim in %s, %s of chaos", p.Seed, p.Nodes, p.Claim, time.Duration(p.Chaos).Round(time.Second))
 	if p.Old || p.Long {
 		s += fmt.Sprintf(", etcd %v", p.Servers())
+	}
+	if p.Stack {
+		s += ", default stack"
 	}
 	if p.Archive > 0 {
 		s += ", archived"

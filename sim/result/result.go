@@ -10,8 +10,9 @@ import (
 // Result is the outcome of a run.
 type Result struct {
 	Plan      plan.Plan
-	Violation *Violation // nil: every invariant held
-	Excused   string     // why the run did not have to converge; empty: it did
+	Violation *Violation        // nil: every invariant held
+	Excused   string            // why the run did not have to converge; empty: it did
+	Excuses   map[string]uint64 // how often a check was excused, by invariant and excuse
 	Events    uint64
 	Simulated time.Duration
 	Hash      uint64       // of everything that happened: two runs are the same if it is

@@ -24,6 +24,7 @@ type Summary struct {
 	Seconds    float64           `json:"seconds"` // of real time, on all machines together
 	Coverage   Coverage          `json:"coverage"`
 	Excused    map[string]uint64 `json:"excused"` // how many runs did not have to converge, by reason
+	Excuses    map[string]uint64 `json:"excuses"` // in how many runs a check was excused, by invariant and excuse
 	Violations []Broken          `json:"violations"`
 }
 
@@ -57,15 +58,18 @@ func (s *Summary) Count(r *Result) {
 	s.Hours = s.Simulated.Hours()
 	s.Coverage.Add(&r.Coverage)
 	if r.Excused != "" {
-		s.excuse(r.Excused, 1)
+		add(&s.Excused, r.Excused, 1)
+	}
+	for why := range r.Excuses { // in any order: sums of integers
+		add(&s.Excuses, why, 1)
 	}
 }
 
-func (s *Summary) excuse(why string, n uint64) {
-	if s.Excused == nil {
-		s.Excused = map[string]uint64{}
+func add(counts *map[string]uint64, key string, n uint64) {
+	if *counts == nil {
+		*counts = map[string]uint64{}
 	}
-	s.Excused[why] += n
+	(*counts)[key] += n
 }
 
 // Merge adds another summary.
@@ -80,7 +84,10 @@ func (s *Summary) Merge(o *Summary) {
 	s.Seconds += o.Seconds
 	s.Coverage.Add(&o.Coverage)
 	for why, n := range o.Excused { // in any order: sums of integers
-		s.excuse(why, n)
+		add(&s.Excused, why, n)
+	}
+	for why, n := range o.Excuses { // in any order: sums of integers
+		add(&s.Excuses, why, n)
 	}
 	s.Violations = append(s.Violations, o.Violations...)
 	slices.SortStableFunc(s.Violations, func(a, b Broken) int { return cmp.Compare(a.Seed, b.Seed) })
@@ -115,8 +122,8 @@ func (s *Summary) Print(out io.Writer) {
 	if s.Twice > 0 {
 		fmt.Fprintf(out, "%d %s were run twice, and both runs were the same event for event\n", s.Twice, runs)
 	}
-	for _, why := range slices.Sorted(maps.Keys(s.Excused)) {
-		fmt.Fprintf(out, "  excused %4d: %s\n", s.Excused[why], why)
+	for _, why := range slices.Sorted(maps.Keys(s.Excuses)) {
+		fmt.Fprintf(out, "  excused in %4d: %s\n", s.Excuses[why], why)
 	}
 	for _, v := range s.Violations {
 		fmt.Fprintf(out, "  %s breaks %s: %s %s\n", v.run(), v.Invariant, v.Detail, v.File)

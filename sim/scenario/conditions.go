@@ -26,6 +26,8 @@ var conditions = map[string]condition{
 	"one cluster":    func(p *player) bool { return p.checks.Clusters() == 1 }, // and never another
 	"two clusters":   func(p *player) bool { return p.checks.Clusters() == 2 }, // the second after the first
 	"quorum":         func(p *player) bool { c := p.world.Served(); return c != nil && c.HasQuorum() },
+	"alarm":          func(p *player) bool { c := p.world.Served(); return c != nil && c.Alarmed() },
+	"reports":        (*player).reports,                                                      // any daemon does now
 	"same members":   func(p *player) bool { return slices.Equal(p.members, p.memberIDs()) }, // as when the cluster was first whole, or last stabilized
 	"published":      (*player).published,                                                    // DNS lists a voter that runs
 	"no instances":   func(p *player) bool { return len(p.world.Running()) == 0 },
@@ -241,4 +243,8 @@ func (p *player) halt() string {
 		return effects.ParseUpgrade(c.Key(effects.UpgradeHaltKey)).Why
 	}
 	return ""
+}
+
+func (p *player) reports() bool {
+	return slices.ContainsFunc(p.world.Running(), func(n *world.Node) bool { return len(n.Daemon.Reported()) > 0 })
 }

@@ -75,16 +75,18 @@ func init() {
 		"stabilize": alone((*player).stabilize),               // all faults end, and the cluster must become whole and stay so
 
 		// Instances.
-		"terminate": toEach((*player).terminate),                      // terminate leader: by the group, through its hook, and another is launched
-		"end":       toEach((*player).end),                            // end a b: by an operator, without the hook
-		"reboot":    toEach((*player).reboot),                         // reboot all
-		"stop":      toEach((*player).stop),                           // stop a b: the group does not replace them
-		"start":     alone((*player).start),                           // start: all that are stopped
-		"zone":      readZone,                                         // zone a fails: all its instances end at once
-		"refresh":   with(time.ParseDuration, (*player).refresh),      // refresh 60s: an instance refresh with this warm-up replaces all instances
-		"resize":    with(strconv.Atoi, (*player).resize),             // resize 5
-		"next":      with(strconv.Atoi, (*player).nextGroup),          // next 3: a second group of that size, with the same cluster name
-		"launches":  with(time.ParseDuration, (*player).launchSlowly), // launches 3m: new instances are pending for so long
+		"terminate":    toEach((*player).terminate),                      // terminate leader: by the group, through its hook, and another is launched
+		"end":          toEach((*player).end),                            // end a b: by an operator, without the hook
+		"reboot":       toEach((*player).reboot),                         // reboot all
+		"hang":         toEach(switched(fault.HangInstance, true)),       // hang a: it responds to nothing, and its status check fails
+		"hang-quietly": toEach(switched(fault.HangInstance, false)),      // hang-quietly a: the same, but its status check passes
+		"stop":         toEach((*player).stop),                           // stop a b: the group does not replace them
+		"start":        alone((*player).start),                           // start: all that are stopped
+		"zone":         readZone,                                         // zone a fails: all its instances end at once
+		"refresh":      with(time.ParseDuration, (*player).refresh),      // refresh 60s: an instance refresh with this warm-up replaces all instances
+		"resize":       with(strconv.Atoi, (*player).resize),             // resize 5
+		"next":         with(strconv.Atoi, (*player).nextGroup),          // next 3: a second group of that size, with the same cluster name
+		"launches":     with(time.ParseDuration, (*player).launchSlowly), // launches 3m: new instances are pending for so long
 
 		// The whole cluster.
 		"restore": toEach((*player).restore), // restore a: an operator replaces the running cluster by its archived data, on this instance
@@ -104,19 +106,20 @@ func init() {
 		"encrypt": readEncrypt, // encrypt peers | encrypt all: the tags of the group with which an operator encrypts the cluster
 
 		// etcd.
-		"crash-etcd": toEach((*player).crashEtcd),                     // crash-etcd leader
-		"expel":      toEach((*player).expel),                         // expel b c: etcd exits because a peer wrongly answered that its member was removed
-		"remove":     toEach((*player).remove),                        // remove b: etcdctl member remove, on the leader
-		"unfit":      toEach(switched(fault.BreakNewest, true)),       // unfit b: servers of the newest minor exit at once there
-		"unfit-late": toEach(switched(fault.BreakNewestLater, true)),  // unfit-late b: they exit after 70 s
-		"fit":        toEach(switched(fault.BreakNewest, false)),      // fit b: they run again
-		"install":    with(states.ParseVersion, (*player).install),    // install 3.6.10: this patch of 3.6 instead of the one before, on every instance
-		"downgrade":  readDowngrade,                                   // downgrade 3.6 | downgrade cancel: etcdctl downgrade
-		"large-data": with(time.ParseDuration, (*player).enlargeData), // large-data 20m: a new member takes so long to receive the data
-		"alter-data": toEach((*player).alterData),                     // alter-data leader: its database gets other data than the others have
-		"alarm":      readAlarm,                                       // alarm NOSPACE | alarm history (NOSPACE because of old revisions) | alarm off
-		"auth":       readAuth,                                        // auth on | auth off: etcdctl auth enable, disable
-		"compact":    alone((*player).compact),                        // compact: etcdctl compact, up to the newest revision
+		"crash-etcd":  toEach((*player).crashEtcd),                     // crash-etcd leader
+		"expel":       toEach((*player).expel),                         // expel b c: etcd exits because a peer wrongly answered that its member was removed
+		"remove":      toEach((*player).remove),                        // remove b: etcdctl member remove, on the leader
+		"unfit":       toEach(switched(fault.BreakNewest, true)),       // unfit b: servers of the newest minor exit at once there
+		"unfit-late":  toEach(switched(fault.BreakNewestLater, true)),  // unfit-late b: they exit after 70 s
+		"fit":         toEach(switched(fault.BreakNewest, false)),      // fit b: they run again
+		"install":     with(states.ParseVersion, (*player).install),    // install 3.6.10: this patch of 3.6 instead of the one before, on every instance
+		"downgrade":   readDowngrade,                                   // downgrade 3.6 | downgrade cancel: etcdctl downgrade
+		"large-data":  with(time.ParseDuration, (*player).enlargeData), // large-data 20m: a new member takes so long to receive the data
+		"alter-data":  toEach((*player).alterData),                     // alter-data leader: its database gets other data than the others have
+		"alarm":       readAlarm,                                       // alarm NOSPACE | alarm history (NOSPACE because of old revisions) | alarm off
+		"delete-data": alone((*player).deleteData),                     // delete-data: one request deletes the keys that have filled the database
+		"auth":        readAuth,                                        // auth on | auth off: etcdctl auth enable, disable
+		"compact":     alone((*player).compact),                        // compact: etcdctl compact, up to the newest revision
 
 		// Disks, the network, AWS.
 		"force":        toEach(byHand(fault.Force)),              // force b: somebody starts its server with --force-new-cluster
@@ -130,7 +133,7 @@ func init() {
 		"fast-disk":    toEach(switched(fault.SlowDisk, false)),  // fast-disk a
 		"partition":    readPartition,                            // partition a: from all others | partition a from b c
 		"heal":         alone((*player).heal),                    // heal: ends all partitions
-		"outage":       readOutage,                               // outage begin | outage begin kms | outage begin route53 | outage begin eu-west-1 | outage end
+		"outage":       readOutage,                               // outage begin | outage begin route53 (or another service) | outage begin eu-west-1 | outage end
 	}
 }
 

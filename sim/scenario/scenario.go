@@ -84,7 +84,7 @@ func wordsOf(line string) []string {
 
 // set reads a line that describes the group.
 //
-//	seed 7 | hook | wants 3.6 (or 3.5, which leads to 3.7 too; or 2.3, which leads to 3.0) | claim s3 | archive 15s | total-loss new | replace-unhealthy 2m | recover-after 5m | regions 2 | routed | encrypted | late c 5m | launch 3 | cluster 3
+//	seed 7 | default-stack | hook | wants 3.6 (or 3.5, which leads to 3.7 too; or 2.3, which leads to 3.0) | claim s3 | archive 15s | total-loss new | replace-unhealthy 2m | recover-after 5m | regions 2 | routed | encrypted | late c 5m | launch 3 | cluster 3
 //
 // "cluster 3" is "launch 3" and "wait whole", without the lines that say how the cluster formed.
 func set(p *plan.Plan, words []string) error {
@@ -93,6 +93,9 @@ func set(p *plan.Plan, words []string) error {
 		switch words[0] {
 		case "hook":
 			p.Hook = true
+			return nil
+		case "default-stack":
+			p.UseDefaultStack()
 			return nil
 		case "routed":
 			p.Routed = true

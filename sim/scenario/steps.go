@@ -295,31 +295,31 @@ func (p *player) heal() error {
 }
 
 func readOutage(words []string) (step, error) {
-	switch strings.Join(words, " ") {
-	case "begin":
+	switch begins := len(words) == 2 && words[0] == "begin"; {
+	case slices.Equal(words, []string{"begin"}):
 		return func(p *player) error { p.world.Outage = true; return nil }, nil
-	case "begin kms":
-		return func(p *player) error { p.world.Unsigned = true; return nil }, nil
-	case "end":
+	case slices.Equal(words, []string{"end"}):
 		return func(p *player) error {
 			p.world.Outage, p.world.Unsigned = false, false
 			p.world.Cloud.Calm()
 			return nil
 		}, nil
+	case begins && slices.Contains(fault.Services, words[1]):
+		return func(p *player) error { fault.ServiceDown(p.world, words[1], time.Duration(never)); return nil }, nil
+	case begins && slices.Contains(world.Regions[:], words[1]):
+		return func(p *player) error {
+			p.world.Cloud.Refuse(awsfake.Unavailable, awsfake.Who{Region: words[1]}, time.Duration(never))
+			return nil
+		}, nil
 	}
-	if len(words) == 2 && words[0] == "begin" {
-		who := awsfake.Who{Region: words[1]}
-		if words[1] == "route53" {
-			who = awsfake.Who{Service: words[1]}
-		}
-		if who.Service != "" || slices.Contains(world.Regions[:], who.Region) {
-			return func(p *player) error {
-				p.world.Cloud.Refuse(awsfake.Unavailable, who, time.Duration(never))
-				return nil
-			}, nil
-		}
+	return nil, fmt.Errorf("want: outage begin, outage begin route53, outage begin eu-west-1, outage end")
+}
+
+func (p *player) deleteData() error {
+	if c := p.world.Served(); c == nil || !c.DeleteData() {
+		return fmt.Errorf("the cluster refuses the delete")
 	}
-	return nil, fmt.Errorf("want: outage begin, outage begin kms, outage begin route53, outage begin eu-west-1, outage end")
+	return nil
 }
 
 func (p *player) want(version states.Version) (err error) {

@@ -1,13 +1,11 @@
 package world
 
 import (
-	"context"
 	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 
-	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -31,10 +29,5 @@ func (w *World) LaunchNextGroup(size int) error {
 		AvailabilityZones: group.Zones,
 	}
 	w.moves = true
-	_, err := w.Cloud.AutoScaling(Operator).CreateAutoScalingGroup(context.Background(), in)
-	if err == nil && w.Plan.Hook {
-		w.putHook(nextGroup, LaunchingHook, awsfake.Launching, launchingTimeout, "ABANDON")
-		w.putHook(nextGroup, TerminatingHook, awsfake.Terminating, terminatingTimeout, "CONTINUE")
-	}
-	return err
+	return w.createGroup(in)
 }

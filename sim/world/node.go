@@ -27,6 +27,7 @@ type Node struct {
 	Region     int // index in Regions
 	On         bool
 	Terminated bool
+	Hung       bool // EC2 lists it as running, but it does nothing until it is rebooted
 
 	Etcd   *etcdfake.Node // nil until the instance boots for the first time
 	Daemon *Daemon
@@ -105,7 +106,7 @@ func (w *World) instanceRuns(in awsfake.Instance) {
 		}
 		if n.Etcd == nil {
 			n.Etcd = w.Etcd.Node(in.ID, in.PrivateIP)
-			if w.Plan.Rekey > 0 {
+			if w.Plan.Rekey > 0 || w.Plan.Stack {
 				n.Etcd.Key = "old"
 			}
 			n.column = len(w.Nodes)
@@ -122,7 +123,7 @@ func (w *World) instanceRuns(in awsfake.Instance) {
 		}
 		w.Trace.Node(n, text)
 		w.Etcd.PowerOn(in.ID)
-		n.On = true
+		n.On, n.Hung = true, false
 		n.Daemon.Start()
 	})
 }
@@ -142,6 +143,16 @@ func (w *World) instanceStops(in awsfake.Instance) {
 			w.Trace.Node(n, "instance stops")
 		}
 	})
+}
+
+// Hang lets the instance hang, as after a kernel lockup: it responds to nothing, and EC2 still lists
+// it as running.
+func (n *Node) Hang() {
+	w := n.World
+	n.On, n.Hung = false, true
+	w.Checks.Ended(n.Daemon)
+	n.Daemon.End()
+	w.Etcd.PowerOff(n.ID)
 }
 
 // noteTermination reports whether the instance is terminated. AWS does not call again for one that is terminated while it is stopped, so

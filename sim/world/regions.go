@@ -72,11 +72,10 @@ func (w *World) launchRegions() {
 		_, err := w.Cloud.EC2(Operator).In(region).CreateSecurityGroup(ctx, &ec2.CreateSecurityGroupInput{GroupName: aws.String("peers"), Description: aws.String("of etcd")})
 		must(err)
 	}
-	_, err := w.Cloud.AutoScaling(Operator).CreateAutoScalingGroup(ctx, &autoscaling.CreateAutoScalingGroupInput{
+	must(w.createGroup(&autoscaling.CreateAutoScalingGroupInput{
 		AutoScalingGroupName: aws.String(groups[1].name), MinSize: aws.Int32(0), MaxSize: aws.Int32(7), DesiredCapacity: aws.Int32(int32(sizes(&w.Plan)[1])),
 		AvailabilityZones: groups[1].zones, Tags: stack,
-	})
-	must(err)
+	}))
 	if !w.Plan.Routed {
 		w.Network.separateRegions()
 	}

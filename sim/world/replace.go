@@ -25,7 +25,7 @@ func (w *World) ReplaceCluster(n *Node, kept bool) error {
 		return fmt.Errorf("there is no claim: %w", err)
 	}
 	replaced, _ := n.Etcd.MemberID() // the claim can be an old one
-	w.History.Replaced[replaced] = true
+	w.History.Replaced[replaced], w.History.Confirmed[replaced] = true, true
 	token := fmt.Sprintf("%s-%s-%d", GroupName, n.ID, w.Time().Unix())
 	return operator.ReplaceClaim(context.Background(), claim.Record.RestoredOn(
 		states.ClaimMember{ID: n.ID, Address: n.Address}, token, states.Restore{Cluster: replaced, Kept: kept}, claim.Record.Cluster(false, peerPort), replaced))

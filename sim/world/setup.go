@@ -6,12 +6,15 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	r53types "github.com/aws/aws-sdk-go-v2/service/route53/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -39,19 +42,29 @@ func (w *World) Launch() {
 		group.Tags = stack
 		w.launchRegions()
 	}
-	_, err := w.Cloud.AutoScaling(Operator).CreateAutoScalingGroup(ctx, group)
-	must(err)
-	if w.Plan.Hook {
-		w.putHook(GroupName, LaunchingHook, awsfake.Launching, launchingTimeout, "ABANDON")
-		w.putHook(GroupName, TerminatingHook, awsfake.Terminating, terminatingTimeout, "CONTINUE")
-	}
+	must(w.createGroup(group))
 	w.writeForever()
 }
 
-const (
-	launchingTimeout   = 15 * time.Minute
-	terminatingTimeout = time.Minute
-)
+// createGroup creates a group with the hooks and the maintenance policy of the plan.
+func (w *World) createGroup(in *autoscaling.CreateAutoScalingGroupInput) error {
+	launching, terminating := defaultstack.Launching(), defaultstack.Terminating()
+	if w.Plan.Stack {
+		in.InstanceMaintenancePolicy = &astypes.InstanceMaintenancePolicy{
+			MinHealthyPercentage: aws.Int32(defaultstack.MinHealthyPercentage),
+			MaxHealthyPercentage: aws.Int32(int32(defaultstack.MaxHealthyPercentage(max(1, int(*in.DesiredCapacity))))),
+		}
+	} else {
+		terminating.Timeout = time.Minute // leaves less time for a lost heartbeat
+	}
+	_, err := w.Cloud.AutoScaling(Operator).CreateAutoScalingGroup(context.Background(), in)
+	// Without the default stack, the group of the second region shows instances that have no hook.
+	if err == nil && w.Plan.Hook && (w.Plan.Stack || *in.AutoScalingGroupName != groups[1].name) {
+		w.putHook(*in.AutoScalingGroupName, LaunchingHook, awsfake.Launching, launching.Timeout, launching.Default)
+		w.putHook(*in.AutoScalingGroupName, TerminatingHook, awsfake.Terminating, terminating.Timeout, terminating.Default)
+	}
+	return err
+}
 
 // putHook gives a group a lifecycle hook.
 func (w *World) putHook(group, name, transition string, timeout time.Duration, otherwise string) {
@@ -81,14 +94,20 @@ func must(err error) {
 	}
 }
 
-// writeForever is a client that writes to etcd every 2 s. The fake reports an incident if a write is lost that it acknowledged.
+// writeForever is a client that writes to some instance every 2 s, and keeps the ledger.
 func (w *World) writeForever() {
 	w.At(2*time.Second, func() {
 		if len(w.Nodes) > 0 {
-			_ = w.Etcd.Write(w.Nodes[w.client.Below(len(w.Nodes))].Address)
+			w.write(w.Nodes[w.client.Below(len(w.Nodes))])
 		}
 		w.writeForever()
 	})
+}
+
+func (w *World) write(n *Node) {
+	if previous, err := w.Etcd.Exchange(n.Address, w.Ledger.Next().Value()); err == nil {
+		w.Ledger.Acknowledge(w.Etcd.ClusterAt(n.Address), ledger.Parse(previous))
+	}
 }
 
 // Wanted is the minor in the configuration of daemons that start now.

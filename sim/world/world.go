@@ -11,6 +11,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -70,6 +71,7 @@ type World struct {
 
 	Network Network
 	History History
+	Ledger  ledger.Ledger // of the client
 	Result  result.Result // so far
 
 	Reasons    map[string]bool // every reason and report of a daemon; nil: not recorded
@@ -89,6 +91,7 @@ type World struct {
 type History struct {
 	Restored        map[uint64]Restored      // by the ID of the cluster that has the data
 	Replaced        map[uint64]bool          // the clusters that were replaced while they had members, by an operator or a daemon
+	Confirmed       map[uint64]bool          // those of them for which an operator has confirmed that
 	ArchiveHindered time.Duration            // until when something hindered the writers of the archive: a slow or failed request, or a large database
 	Tampered        string                   // type and name of the DNS record that was changed last
 	LocksDeleted    int                      // how often the join lock was deleted
@@ -122,7 +125,7 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 func New(p plan.Plan, o Options, maxStale time.Duration) *World {
 	w := &World{
 		Plan:    p,
-		History: History{Removals: map[string]time.Duration{}, Restored: map[uint64]Restored{}, Replaced: map[uint64]bool{}},
+		History: History{Removals: map[string]time.Duration{}, Restored: map[uint64]Restored{}, Replaced: map[uint64]bool{}, Confirmed: map[uint64]bool{}},
 		Result: result.Result{
 			Plan:     p,
 			Coverage: result.Coverage{Edges: map[result.Edge]*result.EdgeSeen{}, Faults: result.Counts{}},

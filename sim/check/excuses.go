@@ -1,0 +1,62 @@
+package check
+
+// excuse is a situation in which an invariant cannot hold, whatever the daemon does. A check asks
+// for one only after it has found a violation, so each use is counted, and the summary prints it.
+type excuse struct{ invariant, when string }
+
+func (e *excuse) String() string { return e.invariant + ": " + e.when }
+
+// allExcuses lists the excuses in the order of docs/rules.md.
+var allExcuses []*excuse
+
+func newExcuse(invariant, when string) *excuse {
+	allExcuses = append(allExcuses, &excuse{invariant, when})
+	return allExcuses[len(allExcuses)-1]
+}
+
+var (
+	pausedWithoutServer    = newExcuse("S1", "a paused daemon has left the old data without a server for two minutes")
+	neverServed            = newExcuse("S2", "the cluster has never served, so it has no write to lose")
+	majorityDestroyed      = newExcuse("S2", "faults have destroyed the data of a majority of the voters")
+	recordNamesOtherMinor  = newExcuse("S3", "a fault has damaged the record of the minor version, or replaced the data")
+	secondDaemon           = newExcuse("S3, C2, C6, C8, L5", "a second daemon runs on the instance, which the lock on the data directory prevents")
+	stopsReplacedData      = newExcuse("S3, C2, C6, C8", "the stopped server runs on data that was replaced by hand")
+	removalNotPublished    = newExcuse("S7", "the removal of the voter was requested less than 30 s ago")
+	recordDamaged          = newExcuse("S8", "a fault has damaged the record")
+	faultDestroyedLastCopy = newExcuse("S12", "a fault or the termination of an instance has destroyed the last copy")
+	operatorGaveUpWrites   = newExcuse("S13", "an operator has confirmed a plan that replaces the cluster of the writes")
+	decidedBeforePause     = newExcuse("C1, C2, C3, C4, C5, C7, L5, S7", "the daemon was paused between its last check and the command")
+	otherFailedJustNow     = newExcuse("C1, C2", "another server failed less than 4 s ago, or 30 s before a replacement")
+	clusterEndsWithGroup   = newExcuse("C1, C11", "the group is scaled to zero")
+	clusterWasReplaced     = newExcuse("S1, C1", "the cluster was replaced by a restore or a recovery")
+	noLearners             = newExcuse("C1", "a cluster of one member without learners gets its second voter")
+	recoveredJustNow       = newExcuse("C3", "the member has been healthy again for less than 30 s")
+	joinLockLost           = newExcuse("C4, C5, C10", "the join lock has expired, or an operator has deleted it")
+	noLocksWhileFull       = newExcuse("C7, C8", "etcd grants no lock while its database is full")
+	noTimeToArchive        = newExcuse("C11", "the daemon was asked to stop, or has tried to archive for five minutes")
+	majorityOfDataLost     = newExcuse("L1", "faults have left less than a majority of the data")
+	noMajorityAgrees       = newExcuse("L1", "faults have left members with different data, and no majority")
+	lostBeforeForming      = newExcuse("L1", "faults have destroyed data before the cluster had formed")
+	foreignDataWaits       = newExcuse("L4", "the data is that of another instance, and there is no quorum")
+	lastMemberTerminated   = newExcuse("L7", "the last member was terminated too, so a new cluster may form")
+	writerHindered         = newExcuse("A3", "no daemon leads, a request has failed or was slow, or the database is large")
+	forcedMemberWaits      = newExcuse("A3", "the cluster began with a forced member, and former voters are not terminated")
+)
+
+// excuses reports whether an excuse applies, and counts it if it does.
+func (c *Checker) excuses(e *excuse, applies bool) bool {
+	if applies {
+		r := &c.world.Result
+		if r.Excuses == nil {
+			r.Excuses = map[string]uint64{}
+		}
+		r.Excuses[e.String()]++
+	}
+	return applies
+}
+
+// excuses is [Checker.excuses].
+func (d *daemon) excuses(e *excuse, applies bool) bool { return d.check.excuses(e, applies) }
+
+// wasPaused reports whether the daemon is excused because of a pause in the current command.
+func (d *daemon) wasPaused() bool { return d.excuses(decidedBeforePause, d.process.Slept > 0) }

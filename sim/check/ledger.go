@@ -1,0 +1,119 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
+	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// The checks in this file compare what clients were told with what disks and the archive contain.
+// They use no cluster ID, revision or log index to decide whether a write exists.
+
+// dataCopy is data from which a person could extract acknowledged writes.
+type dataCopy struct {
+	head   ledger.Write
+	node   *world.Node // nil: it is in the archive
+	place  etcdfake.Place
+	object string // in the archive
+}
+
+func (d dataCopy) String() string {
+	if d.node == nil {
+		return d.object + " in the archive"
+	}
+	return [...]string{"the data directory", "set-aside/", "kept/"}[d.place] + " of " + d.node.String()
+}
+
+// copies lists all copies of the data.
+func (c *Checker) copies() []dataCopy {
+	list := c.copyBuffer[:0]
+	for _, n := range c.world.Nodes {
+		n.Etcd.Contents(func(place etcdfake.Place, content etcdfake.Content) {
+			for _, value := range [...]string{content.V2, content.V3} {
+				if value != "" {
+					list = append(list, dataCopy{head: ledger.Parse(value), node: n, place: place})
+				}
+			}
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.archived.heads)) {
+		list = append(list, dataCopy{head: c.archived.heads[name], object: name})
+	}
+	c.copyBuffer = list
+	return list
+}
+
+// writeOff returns how many acknowledged writes have lost their last copy since the last call.
+func (c *Checker) writeOff() (lost int, newest ledger.Write) {
+	book, copies := &c.world.Ledger, c.copies()
+	return book.WriteOff(func(w ledger.Write) bool {
+		return slices.ContainsFunc(copies, func(d dataCopy) bool { return book.Contains(d.head, w) })
+	})
+}
+
+// keepsEveryWrite is S12 after an event.
+func (c *Checker) keepsEveryWrite() error {
+	destroyed := c.world.Etcd.Destructions() != c.destructions
+	c.destructions = c.world.Etcd.Destructions()
+	lost, newest := c.writeOff()
+	if lost == 0 || c.excuses(faultDestroyedLastCopy, destroyed) {
+		return nil
+	}
+	return fmt.Errorf("%d acknowledged writes, up to number %d, are on no disk and not in the archive", lost, newest)
+}
+
+// keepsLastCopy is S12 before a deletion: what faults have destroyed until now must not excuse it.
+func keepsLastCopy(c *Command) error {
+	if c.name != forgetAside {
+		return nil
+	}
+	return c.daemon.check.keepsEveryWrite()
+}
+
+// keptLastCopy is S12 after a deletion.
+func keptLastCopy(c *Command) error {
+	if c.name != forgetAside {
+		return nil
+	}
+	if lost, newest := c.daemon.check.writeOff(); lost > 0 {
+		return fmt.Errorf("%s deletes the last copy of %d acknowledged writes, up to number %d", c.daemon.node, lost, newest)
+	}
+	return nil
+}
+
+// reportsMissingWrites is S13. A copy on an instance must be reported by that instance, and one in
+// the archive by any.
+func reportsMissingWrites(q *Quiet) error {
+	cluster, book := q.world.Served(), &q.world.Ledger
+	if cluster == nil || !cluster.HasQuorum() {
+		return nil
+	}
+	content := cluster.Content()
+	v2, v3 := ledger.Parse(content.V2), ledger.Parse(content.V3)
+	for _, d := range q.check.copies() {
+		if book.Contains(v2, d.head) || book.Contains(v3, d.head) || q.reports(d) {
+			continue
+		}
+		if !q.check.excuses(operatorGaveUpWrites, q.world.History.Confirmed[book.Cluster(d.head)]) {
+			return fmt.Errorf("the cluster lacks %d acknowledged writes that are in %s, and no report says so", book.Lacks(v3, d.head), d)
+		}
+	}
+	return nil
+}
+
+// reports reports whether a daemon's last decision has a report that leads an operator to a copy.
+func (q *Quiet) reports(d dataCopy) bool {
+	codes := []states.Code{states.DataKept}
+	if d.node != nil && d.place == etcdfake.InUse {
+		codes = []states.Code{states.DataSwapped, states.ForeignData, states.RemovalNotConfirmed, states.DataUnreadable, states.QuorumLost}
+	}
+	return slices.ContainsFunc(q.world.Running(), func(n *world.Node) bool {
+		says := slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool { return slices.Contains(codes, r.Code) })
+		return says && (d.node == nil || d.node == n)
+	})
+}
