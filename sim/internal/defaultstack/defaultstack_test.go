@@ -1,0 +1,76 @@
+package defaultstack_test
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/stack"
+)
+
+// placeholders match the lines of the template for policies, user data and the release.
+var placeholders = regexp.MustCompile(`(?m)^.*<% .* %>.*\n`)
+
+// create creates the stack with its defaults in a cloud whose instances run nothing. It reads the
+// source of the template, because only packages in cmd may import the one that renders it.
+func create(t *testing.T, size int) (*stack.Stack, awsfake.Group) {
+	t.Helper()
+	text, err := os.ReadFile("../../../cmd/etcd-appliance/internal/templates/text/cloudformation.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cloud, err := localcloud.New(localcloud.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cloud.Close() })
+	config := aws.Config{
+		Region: "eu-central-1", BaseEndpoint: aws.String(cloud.URL()),
+		Credentials: credentials.NewStaticCredentialsProvider("operator", awsfake.SecretKey, ""),
+	}
+	s, err := stack.Create(t.Context(), config, "etcd", placeholders.ReplaceAllString(string(text), ""), map[string]string{
+		"StackVersion": "one", "HostedZone": "example.org", "InstanceCount": strconv.Itoa(size),
+		"Source": "s3://releases/release.tar.gz", "SourceSha256": "none", "SourceObjectArn": "",
+		"VpcId": "vpc-00000000000000001", "Subnets": "subnet-1", "ClientCidr": "10.0.0.0/16",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var group awsfake.Group
+	cloud.Do(func(c *awsfake.Cloud) { group, _ = c.Group(s.Outputs["GroupName"]) })
+	return s, group
+}
+
+func TestDefaultStack_EqualsTheTemplate(t *testing.T) {
+	hook := func(h defaultstack.Hook, transition string) awsfake.Hook {
+		return awsfake.Hook{Name: h.Name, Transition: transition, Heartbeat: h.Timeout, Default: h.Default}
+	}
+	hooks := []awsfake.Hook{
+		hook(defaultstack.Launching(), awsfake.Launching), hook(defaultstack.Terminating(), awsfake.Terminating),
+	}
+	for _, size := range []int{1, 3, 5} {
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
+			t.Parallel()
+			s, group := create(t, size)
+			if !slices.Equal(group.Hooks, hooks) {
+				t.Errorf("the template has the hooks %+v, defaultstack %+v", group.Hooks, hooks)
+			}
+			policy := awsfake.Bounds{Min: defaultstack.MinHealthyPercentage, Max: defaultstack.MaxHealthyPercentage(size)}
+			if group.Maintenance != policy {
+				t.Errorf("the template has the maintenance policy %+v, defaultstack %+v", group.Maintenance, policy)
+			}
+			if !strings.HasPrefix(s.Outputs["Endpoint"], "https://") || !strings.HasPrefix(s.Outputs["Archive"], "s3://") {
+				t.Errorf("by default the template lacks TLS or the archive: %v", s.Outputs)
+			}
+		})
+	}
+}
