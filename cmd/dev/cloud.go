@@ -30,10 +30,15 @@ func newCloudCommand() *cobra.Command {
 		Short: "run a local AWS with a cluster, for experiments",
 		Long: `Serve EC2, Auto Scaling, Route53, S3, KMS and the instance metadata on loopback
 addresses, with a hosted zone, and an auto-scaling group in which every instance
-is a process of the daemon with real etcd beside it. The cluster is encrypted.
-Ctrl-C ends all of it.`,
-		Example: "  etcd-appliance-dev cloud --size 5\n  etcd-appliance-dev cloud --no-instances",
-		Args:    cobra.NoArgs,
+is a process of the daemon with real etcd beside it. Ctrl-C ends all of it.
+
+The cluster is the one that the CloudFormation template creates by default: with
+TLS, an archive, both lifecycle hooks and the instance maintenance policy. The
+flags that begin with --no- turn these off.`,
+		Example: `  etcd-appliance-dev cloud --size 5
+  etcd-appliance-dev cloud --no-tls --no-archive
+  etcd-appliance-dev cloud --no-instances`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if noInstances {
 				c.size = 0
@@ -47,6 +52,9 @@ Ctrl-C ends all of it.`,
 			if err != nil {
 				return err
 			}
+			if c.size > 0 { // an empty AWS has no key and no bucket
+				options = c.stack(options)
+			}
 			options.Group, options.Zone = group, zone
 			options.V2 = c.noTLS                         // the user can start with etcd 2.3 and upgrade from it
 			options.Args = []string{"--tag-interval=1s"} // roll and secure do not wait for 5 minutes
@@ -57,7 +65,8 @@ Ctrl-C ends all of it.`,
 		},
 	}
 	c.add(cmd.Flags())
-	c.addNoTLS(cmd.Flags())
+	c.addStack(cmd.Flags())
+	cmd.Flags().BoolVar(&c.noArchive, "no-archive", false, "no archive in S3")
 	cmd.Flags().IntVar(&c.size, "size", 3, "number of instances of the group; 0 for an empty AWS")
 	cmd.Flags().BoolVar(&noInstances, "no-instances", false, "the same as --size 0")
 	config.AddSetting(cmd.Flags(), "group", &group, "releaseetcd", config.ParseClusterName).Usage = "name of the auto-scaling group, and of the cluster"
@@ -105,12 +114,26 @@ type cloudFlags struct {
 	daemon       string // program on the instances; empty: the one of this release or checkout
 	etcdVersion  states.MinorVersion
 	size         int
-	noTLS        bool
+
+	noTLS, noArchive, noHooks, noMaintenancePolicy bool
 }
 
-// addNoTLS adds the flag of the commands whose clusters are encrypted by default.
-func (c *cloudFlags) addNoTLS(flags *pflag.FlagSet) {
+// addStack adds the flags that turn off parts of the default stack. The demo needs the archive.
+func (c *cloudFlags) addStack(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.noTLS, "no-tls", false, "plain HTTP instead of certificates from a key in the KMS of this cloud")
+	flags.BoolVar(&c.noHooks, "no-hooks", false, "no lifecycle hooks: the group does not wait for the cluster")
+	flags.BoolVar(&c.noMaintenancePolicy, "no-maintenance-policy", false,
+		"terminate an unhealthy instance before its replacement is in service")
+}
+
+// stack returns the options of the default stack, without the parts that flags turn off.
+func (c *cloudFlags) stack(o rig.Options) rig.Options {
+	reason := map[bool]string{true: "a flag turns it off"}
+	o.Without = rig.Without{
+		TLS: reason[c.noTLS], Archive: reason[c.noArchive],
+		Hooks: reason[c.noHooks], MaintenancePolicy: reason[c.noMaintenancePolicy],
+	}
+	return o.DefaultStack()
 }
 
 func (c *cloudFlags) add(flags *pflag.FlagSet) {
@@ -155,7 +178,7 @@ func (c *cloudFlags) rigOptions(cmd *cobra.Command) (rig.Options, error) {
 		return o, cli.UsageError(cli.WithHint(err, cli.HintOf(err)+"; in a checkout, make etcd builds them"))
 	}
 	c.etcdVersion = server.EtcdVersion
-	if o.Authority = !c.noTLS; o.Authority && c.etcdVersion.Less(config.TLSSince) {
+	if !c.noTLS && c.etcdVersion.Less(config.TLSSince) {
 		return o, cli.UsageError(cli.WithHint(fmt.Errorf("etcd %s is too old for the certificates of the daemon", c.etcdVersion), "add --no-tls, or choose etcd "+config.TLSSince.String()+" or later"))
 	}
 	o.EtcdDir, o.EtcdVersion = server.EtcdDir, server.EtcdVersion.String()

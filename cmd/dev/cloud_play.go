@@ -31,11 +31,22 @@ func printPlay(ctx context.Context, out io.Writer, r *rig.Rig) {
 	}
 	if running := r.Latest().InService(); len(running) > 0 {
 		section("The cluster on one screen, and as a page", r.Options().Daemon+" status --status-address "+rig.StatusAddress(&running[0]),
-			"http://"+rig.StatusAddress(&running[0])+"/")
+			"# http://"+rig.StatusAddress(&running[0])+"/")
 	}
 	section("DNS", digCommands(r)...)
 	if command, ok := discoverySRV(r); ok {
 		section("etcd, found by its SRV records: etcdctl uses the resolver of the system, so this command replaces it for one process (as root)", command)
+	}
+	if running := r.Latest().InService(); len(running) > 0 { // last, because the commands above need the instances
+		id := running[len(running)-1].ID
+		section("Freeze the daemon and etcd of an instance; kill -CONT lets them continue", freezeCommands(id)...)
+		section("Mark it unhealthy, as a failed status check of EC2 does",
+			"aws autoscaling set-instance-health --health-status Unhealthy --instance-id "+id)
+		section("Terminate an instance, or add two",
+			"aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity"+
+				" --instance-id "+running[0].ID,
+			fmt.Sprintf("aws autoscaling set-desired-capacity --auto-scaling-group-name %s --desired-capacity %d",
+				r.Options().Group, r.Latest().Desired+2))
 	}
 	section("The logs of the daemons", "tail -f "+filepath.Join(r.Dir(), "i-*.log"))
 	fmt.Fprintln(out)
@@ -76,16 +87,18 @@ func awsCommands(r *rig.Rig) []string {
 			lines = append(lines, "export "+entry)
 		}
 	}
-	o := r.Options()
-	lines = append(lines,
+	return append(lines,
 		"aws ec2 describe-instances --output table --query 'Reservations[].Instances[].[InstanceId,PrivateIpAddress,State.Name]'",
-		"aws route53 list-resource-record-sets --output text --hosted-zone-id $(aws route53 list-hosted-zones --output text --query 'HostedZones[0].Id')")
-	if v := r.Latest(); len(v.InService()) > 0 {
-		lines = append(lines,
-			"aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id "+v.InService()[0].ID,
-			fmt.Sprintf("aws autoscaling set-desired-capacity --auto-scaling-group-name %s --desired-capacity %d", o.Group, v.Desired+2))
-	}
-	return lines
+		"aws route53 list-resource-record-sets --output text --hosted-zone-id $(aws route53 list-hosted-zones --output text --query 'HostedZones[0].Id')",
+		"aws autoscaling describe-auto-scaling-instances --output table"+
+			" --query 'AutoScalingInstances[].[InstanceId,LifecycleState,HealthStatus]'")
+}
+
+// freezeCommands finds the processes of an instance by the mark in their environment, because
+// process IDs change.
+func freezeCommands(instance string) []string {
+	const find = `processes() { grep -lszx "LOCALCLOUD_INSTANCE=$1@%d" /proc/[0-9]*/environ | cut -d/ -f3; }`
+	return []string{fmt.Sprintf(find, os.Getpid()), "kill -STOP $(processes " + instance + ")"}
 }
 
 func digCommands(r *rig.Rig) []string {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -9,8 +10,37 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 )
+
+func TestCloud_GroupHasHooksAndPolicyUnlessFlagsTurnThemOff(t *testing.T) {
+	policy := awsfake.Bounds{Min: 100, Max: 134}
+	for _, tt := range []struct {
+		flag   string
+		hooks  int
+		policy awsfake.Bounds
+	}{{"", 2, policy}, {"--no-hooks", 0, policy}, {"--no-maintenance-policy", 2, awsfake.Bounds{}}} {
+		var c cloudFlags
+		flags := pflag.NewFlagSet("cloud", pflag.ContinueOnError)
+		c.addStack(flags)
+		if err := flags.Parse([]string{"--no-tls", tt.flag}); err != nil { // a key takes long to generate
+			t.Fatal(err)
+		}
+		r, err := rig.Start(t.Context(), c.stack(rig.Options{Cloud: awsfake.Options{LaunchDelay: time.Hour}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = r.Launch(t.Context(), 3)
+		var group awsfake.Group
+		r.Cloud.Do(func(c *awsfake.Cloud) { group, _ = c.Group(r.Options().Group) })
+		if err := errors.Join(err, r.Close()); err != nil || len(group.Hooks) != tt.hooks || group.Maintenance != tt.policy {
+			t.Errorf("with %q the group is %+v: %v", tt.flag, group, err)
+		}
+	}
+}
 
 // With --daemon the cloud may be unable to check the cluster. The commands help to find out why.
 func TestCloud_PrintsCommandsWithoutAHealthyCluster(t *testing.T) {

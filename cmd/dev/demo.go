@@ -21,8 +21,9 @@ func newDemoCommand() *cobra.Command {
 		Use:   "demo",
 		Short: "watch real etcd processes form, repair and upgrade a cluster on loopback",
 		Long: `Start a local AWS on loopback addresses, with an auto-scaling group whose instances
-are processes of the daemon with real etcd beside them. All traffic of the cluster is
-encrypted. Then kill, terminate, scale out, scale in and upgrade, while a client writes.
+are processes of the daemon with real etcd beside them. Like the default stack, it has
+TLS, an archive, lifecycle hooks and an instance maintenance policy.
+Then kill, terminate, scale out, scale in and upgrade, while a client writes.
 At last, terminate all instances at once: the cluster comes back from its archive.
 
 The upgrade needs the servers of two successive minors. The demo takes a minute. It fails
@@ -40,7 +41,7 @@ also fail because etcd does not answer in time: run it again when the machine is
 			if err != nil {
 				return err
 			}
-			o := demo.Options{Rig: options, Size: c.size, Plain: plain, Film: film, Out: cmd.OutOrStdout()}
+			o := demo.Options{Rig: c.stack(options), Size: c.size, Plain: plain, Film: film, Out: cmd.OutOrStdout()}
 			if before, ok := c.before(options.EtcdDir); ok {
 				o.Rig.EtcdVersion, o.To = before, options.EtcdVersion
 			}
@@ -58,7 +59,7 @@ also fail because etcd does not answer in time: run it again when the machine is
 		},
 	}
 	c.add(cmd.Flags())
-	c.addNoTLS(cmd.Flags())
+	c.addStack(cmd.Flags())
 	cmd.Flags().IntVar(&c.size, "cluster-size", 3, "number of instances at the start")
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep the cluster running at the end, and print commands to try")
 	cmd.Flags().BoolVar(&plain, "plain", false, "print lines with times, also on a terminal")

@@ -52,22 +52,60 @@ func TestCloud_ShowsCommandsForEtcd2(t *testing.T) {
 	c.WaitEnd(t, cli.ExitOK)
 }
 
-// A user copies them into another terminal.
-func TestCloud_PrintedEtcdCommandsWork(t *testing.T) {
-	t.Parallel()
-	for _, flags := range [][]string{nil, {"--no-tls"}} {
-		c := rigtest.Run(t, rigtest.Dev(t), append([]string{"cloud", "--size=1", "--daemon", rigtest.Daemon(t), "--etcd-dir", rigtest.Etcd(t)}, flags...)...)
-		c.WaitOutput(t, "tail -f")
-		_, commands, _ := strings.Cut(c.Output(), "\n# etcd\n")
-		commands, _, _ = strings.Cut(commands, "\n\n")
-		if out, err := exec.CommandContext(t.Context(), "sh", "-ec", commands).CombinedOutput(); err != nil || !strings.HasSuffix(string(out), "OK\n") {
-			t.Errorf("%s: %v\n%s", commands, err, out)
+// startCloud runs the command cloud until the test ends, and returns the commands that it prints.
+func startCloud(t *testing.T, flags ...string) string {
+	t.Helper()
+	servers := rigtest.Etcd(t)
+	for _, program := range []string{"aws", "dig"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skipf("SKIPPED: the printed commands are not tested: %v", err)
 		}
-		if encrypted := strings.Contains(commands, "=https://"); encrypted != (flags == nil) {
-			t.Errorf("with %q the commands are\n%s", flags, commands)
-		}
+	}
+	args := []string{"cloud", "--daemon", rigtest.Daemon(t), "--etcd-dir", servers}
+	c := rigtest.Run(t, rigtest.Dev(t), append(args, flags...)...)
+	t.Cleanup(func() {
 		_ = c.Process.Signal(os.Interrupt)
 		c.WaitEnd(t, cli.ExitOK)
+	})
+	c.WaitOutput(t, "tail -f")
+	_, commands, _ := strings.Cut(c.Output(), "Commands to try:\n")
+	commands, _, _ = strings.Cut(commands, "tail -f")
+	return commands
+}
+
+// paste runs commands in a shell, and returns their output. The first failure fails the test.
+func paste(t *testing.T, commands string) string {
+	t.Helper()
+	shell := exec.CommandContext(t.Context(), "sh", "-ec", commands)
+	shell.Dir = t.TempDir()
+	out, err := shell.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", commands, err, out)
+	}
+	return string(out)
+}
+
+func TestCloud_RunsTheDefaultStackAndPrintedCommandsWork(t *testing.T) {
+	t.Parallel()
+	before, faults, _ := strings.Cut(startCloud(t), "# Freeze")
+	freeze, rest, _ := strings.Cut("# Freeze"+faults, "# Mark")
+	_, frozen, _ := strings.Cut(freeze, "kill -STOP ")
+	const states = `until ! ps -o stat= $pids | grep -qv T; do sleep 0.1; done; ps -o state=,comm= $pids; kill -CONT $pids`
+	out := paste(t, before+freeze+"pids="+frozen+states+"\n# Mark"+rest)
+	for _, want := range []string{"https://", "can be restored up to", "T etcd\n", "T etcd-appliance\n"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
+	}
+}
+
+func TestCloud_PrintedEtcdCommandsWorkWithoutAnyPartOfTheStack(t *testing.T) {
+	t.Parallel()
+	commands := startCloud(t, "--size=1", "--no-tls", "--no-archive", "--no-hooks", "--no-maintenance-policy")
+	_, commands, _ = strings.Cut(commands, "\n# etcd\n")
+	commands, _, _ = strings.Cut(commands, "# Freeze")
+	if out := paste(t, commands); strings.Contains(out, "https://") || strings.Contains(out, "can be restored") {
+		t.Errorf("the cluster has TLS or an archive:\n%s", out)
 	}
 }
 

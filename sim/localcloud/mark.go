@@ -30,6 +30,11 @@ func mark(pid int) (string, bool) {
 	return "", false
 }
 
+// markOf returns a function that recognizes the mark of an instance of this process's clouds.
+func markOf(instanceID string) func(mark string) bool {
+	return func(mark string) bool { return mark == instanceID+"@"+strconv.Itoa(os.Getpid()) }
+}
+
 // marked lists the processes with a wanted mark.
 func marked(want func(mark string) bool) (pids []int) {
 	entries, _ := os.ReadDir("/proc")
@@ -54,20 +59,20 @@ func killMarked(want func(mark string) bool) {
 			return
 		}
 		for _, pid := range pids {
-			kill(pid, want)
+			send(syscall.SIGKILL, pid, want)
 		}
 		time.Sleep(pause)
 	}
 }
 
-// kill checks the mark again after it has opened the process. The handle of Go is
+// send checks the mark again after it has opened the process. The handle of Go is
 // a pidfd, so the number cannot refer to another process after that.
-func kill(pid int, want func(mark string) bool) {
+func send(signal syscall.Signal, pid int, want func(mark string) bool) {
 	p, err := os.FindProcess(pid)
 	if err != nil {
 		return
 	}
 	if m, ok := mark(pid); ok && want(m) {
-		_ = p.Signal(syscall.SIGKILL) // the process may have ended by itself
+		_ = p.Signal(signal) // the process may have ended by itself
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -161,13 +160,31 @@ func (l *ProcessLauncher) supervise(d *daemon, i Instance, cmd *exec.Cmd) {
 	}
 }
 
+// Signal sends a signal to all processes of an instance.
+func (l *ProcessLauncher) Signal(instanceID string, signal syscall.Signal) error {
+	mine, signalled := markOf(instanceID), map[int]bool{}
+	for more := true; more; { // a process may have started another one before it got the signal
+		more = false
+		for _, pid := range marked(mine) {
+			if !signalled[pid] {
+				signalled[pid], more = true, true
+				send(signal, pid, mine)
+			}
+		}
+	}
+	if len(signalled) == 0 {
+		return fmt.Errorf("instance %s has no process", instanceID)
+	}
+	return nil
+}
+
 // Kill ends all processes of an instance, and deletes its disk if it is terminated.
 func (l *ProcessLauncher) Kill(i Instance) {
 	l.mu.Lock()
 	d := l.running[i.ID]
 	delete(l.running, i.ID)
 	l.mu.Unlock()
-	mine := func(mark string) bool { return mark == i.ID+"@"+strconv.Itoa(os.Getpid()) }
+	mine := markOf(i.ID)
 	if d != nil {
 		close(d.stop)
 		for ended := false; !ended; {

@@ -18,7 +18,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 )
 
 func (r *Rig) autoscaling() *autoscaling.Client { return autoscaling.NewFromConfig(r.AWS("operator")) }
@@ -33,24 +32,13 @@ const (
 func (r *Rig) Launch(ctx context.Context, n int) error {
 	in := &autoscaling.CreateAutoScalingGroupInput{
 		AutoScalingGroupName: &r.options.Group, MinSize: aws.Int32(0), MaxSize: aws.Int32(100), DesiredCapacity: aws.Int32(int32(n)),
+		LifecycleHookSpecificationList: r.hooks(), InstanceMaintenancePolicy: r.maintenancePolicy(n),
 	}
 	if r.options.OtherRegion != "" {
 		in.Tags = stackTags
 	}
-	if r.options.Hooks {
-		in.LifecycleHookSpecificationList = []types.LifecycleHookSpecification{
-			hook(LaunchingHook, awsfake.Launching, "ABANDON"), hook(TerminatingHook, awsfake.Terminating, "CONTINUE"),
-		}
-	}
 	_, err := r.autoscaling().CreateAutoScalingGroup(ctx, in)
 	return err
-}
-
-// hook has the shortest timeout that AWS permits, so that a missing heartbeat of the daemon is noticed.
-func hook(name, transition, result string) types.LifecycleHookSpecification {
-	return types.LifecycleHookSpecification{
-		LifecycleHookName: &name, LifecycleTransition: &transition, DefaultResult: &result, HeartbeatTimeout: aws.Int32(30),
-	}
 }
 
 // Scale sets the desired capacity of the group.
@@ -61,15 +49,10 @@ func (r *Rig) Scale(ctx context.Context, n int) error {
 	return err
 }
 
-// Terminate terminates an instance through Auto Scaling, which replaces it. Its processes are killed and its disk is deleted.
+// Terminate terminates an instance through Auto Scaling, which replaces it. After the terminating
+// hook, its processes are killed and its disk is deleted. [Rig.Destroy] does not wait for the hook.
 func (r *Rig) Terminate(ctx context.Context, instance string) error {
-	region := home
-	r.Cloud.Do(func(c *awsfake.Cloud) {
-		if i, ok := c.Instance(instance); ok {
-			region = i.Region()
-		}
-	})
-	_, err := autoscaling.NewFromConfig(r.awsIn(region, "operator")).TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
+	_, err := autoscaling.NewFromConfig(r.awsOf(instance)).TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
 		InstanceId: &instance, ShouldDecrementDesiredCapacity: aws.Bool(false),
 	})
 	return err

@@ -4,7 +4,7 @@
 // The rig launches, scales and terminates instances through the same APIs as an operator, and kills processes. The [clusterview.Watcher] checks
 // the results through public interfaces only: Auto Scaling and EC2, the peer and client ports of etcd, and DNS. So it works with any daemon.
 //
-//	r, err := rig.Start(ctx, rig.Options{Daemon: "bin/etcd-appliance", EtcdDir: ".cache/etcd"})
+//	r, err := rig.Start(ctx, rig.Options{Daemon: "bin/etcd-appliance", EtcdDir: ".cache/etcd"}.DefaultStack())
 //	defer r.Close()
 //	err = r.Launch(ctx, 3)
 //	view, err := r.WaitHealthy(ctx, 3)
@@ -37,7 +37,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 )
 
-// Options configure a Rig. Daemon and EtcdDir are required.
+// Options configure a Rig. Daemon and EtcdDir are required. [Options.DefaultStack] turns on what
+// users run.
 type Options struct {
 	Daemon      string   // binary of the daemon, called as `run --flags`
 	EtcdDir     string   // contains <minor>/etcd
@@ -60,6 +61,12 @@ type Options struct {
 	Dir         string        // directory for disks and logs; default: a temporary one, which Close removes
 	Restart     time.Duration // pause before a daemon that has ended is restarted, default 1 s
 	Look        time.Duration // interval of the watcher, default 100 ms
+
+	MaintenancePolicy bool          // the group launches a replacement before it terminates an instance
+	HookTimeout       time.Duration // of both hooks, at least 30 s; default: those of the template
+	ZoneByID          bool          // the daemons get the cluster name and only the ID of the hosted zone
+	Without           Without       // the parts that DefaultStack leaves off
+
 	// Cloud sets the delays of the cloud. By default instances start and end immediately.
 	Cloud awsfake.Options
 	// Warn is called with errors that no call returns; default: they are ignored.
@@ -85,6 +92,7 @@ type Rig struct {
 	logs           logs
 	securityGroups map[string]string // IDs by region
 	authority      string            // ID of the authority key
+	zoneID         string
 }
 
 // Start starts the cloud, creates the hosted zone, and starts the watcher.
@@ -170,8 +178,13 @@ func (r *Rig) newLauncher() (*localcloud.ProcessLauncher, error) {
 	}
 	l := &localcloud.ProcessLauncher{Dir: r.options.Dir, Restart: r.options.Restart}
 	l.Command = func(i localcloud.Instance) *exec.Cmd {
-		args := []string{"run", "--hosted-zone", r.options.Zone, "--etcd-dir", r.options.EtcdDir, "--data-dir", r.dataDir(i.ID), "--log-format", "json",
+		args := []string{"run", "--etcd-dir", r.options.EtcdDir, "--data-dir", r.dataDir(i.ID), "--log-format", "json",
 			"--status-address", net.JoinHostPort(i.PrivateIP, StatusPort)}
+		if r.options.ZoneByID {
+			args = append(args, "--hosted-zone", r.zoneID, "--cluster-name", r.options.Group)
+		} else {
+			args = append(args, "--hosted-zone", r.options.Zone)
+		}
 		if r.options.EtcdVersion != "" {
 			file, err := r.configFile(i.ID)
 			if err != nil {
@@ -258,7 +271,7 @@ func (r *Rig) awsIn(region, caller string) aws.Config {
 }
 
 func (r *Rig) createZone(ctx context.Context) error {
-	_, err := route53.NewFromConfig(r.AWS("operator")).CreateHostedZone(ctx, &route53.CreateHostedZoneInput{
+	created, err := route53.NewFromConfig(r.AWS("operator")).CreateHostedZone(ctx, &route53.CreateHostedZoneInput{
 		Name: &r.options.Zone, CallerReference: aws.String("rig"),
 		HostedZoneConfig: &route53types.HostedZoneConfig{PrivateZone: true},
 		VPC:              &route53types.VPC{VPCId: aws.String("vpc-00000000000000001"), VPCRegion: route53types.VPCRegionEuCentral1},
@@ -266,6 +279,7 @@ func (r *Rig) createZone(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("create hosted zone %s: %w", r.options.Zone, err)
 	}
+	r.zoneID = strings.TrimPrefix(aws.ToString(created.HostedZone.Id), "/hostedzone/")
 	return nil
 }
 

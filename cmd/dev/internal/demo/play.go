@@ -54,12 +54,11 @@ func terminateAll(ctx context.Context, p *play) error {
 		return err
 	}
 	p.one = p.rig.OneCluster()
+	var all []string
 	for _, i := range p.rig.Latest().InService() {
-		if err := p.rig.Terminate(ctx, i.ID); err != nil {
-			return err
-		}
+		all = append(all, i.ID)
 	}
-	return nil
+	return p.rig.Destroy(ctx, all...) // through the group, the hooks would hand the cluster over
 }
 
 func repairs(n int) []act {

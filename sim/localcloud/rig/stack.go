@@ -1,0 +1,59 @@
+package rig
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
+)
+
+// Without names the parts of the default stack that are turned off. Each field holds the reason,
+// so that no test leaves out a part without one.
+type Without struct {
+	TLS               string
+	Archive           string
+	Hooks             string
+	MaintenancePolicy string
+}
+
+// DefaultStack returns the options with everything that the CloudFormation template creates by
+// default, except the parts that [Options.Without] names.
+func (o Options) DefaultStack() Options {
+	o.Authority = o.Without.TLS == ""
+	o.Archive = o.Without.Archive == ""
+	o.Hooks = o.Without.Hooks == ""
+	o.MaintenancePolicy = o.Without.MaintenancePolicy == ""
+	o.ZoneByID = true
+	return o
+}
+
+// hooks returns the lifecycle hooks of a group.
+func (r *Rig) hooks() []types.LifecycleHookSpecification {
+	if !r.options.Hooks {
+		return nil
+	}
+	hook := func(h defaultstack.Hook, transition string) types.LifecycleHookSpecification {
+		return types.LifecycleHookSpecification{
+			LifecycleHookName: &h.Name, LifecycleTransition: &transition, DefaultResult: &h.Default,
+			HeartbeatTimeout: aws.Int32(int32(cmp.Or(r.options.HookTimeout, h.Timeout) / time.Second)),
+		}
+	}
+	return []types.LifecycleHookSpecification{
+		hook(defaultstack.Launching(), awsfake.Launching), hook(defaultstack.Terminating(), awsfake.Terminating),
+	}
+}
+
+// maintenancePolicy returns the instance maintenance policy of a group of n instances.
+func (r *Rig) maintenancePolicy(n int) *types.InstanceMaintenancePolicy {
+	if !r.options.MaintenancePolicy {
+		return nil
+	}
+	return &types.InstanceMaintenancePolicy{
+		MinHealthyPercentage: aws.Int32(defaultstack.MinHealthyPercentage),
+		MaxHealthyPercentage: aws.Int32(int32(defaultstack.MaxHealthyPercentage(max(n, 1)))),
+	}
+}
