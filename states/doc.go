@@ -9,5 +9,9 @@
 // that turn. Nothing waits for the result of a command. A later observation shows the result, and a command that failed
 // is derived again.
 //
-// Start with transitions.go, the table of states and edges. Then read discovering.go, the first state of every daemon.
+// The name of each file starts with its layer: quorum, fact, question, action, rule, machine. A
+// file uses only its own layer and earlier ones, and no rule uses another (docs/rules.md).
+//
+// Start with machine_transitions.go, the table of states and edges. Then read rule_discovering.go,
+// the first state of every daemon.
 package states

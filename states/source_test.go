@@ -21,6 +21,7 @@ import (
 type source struct {
 	set    *token.FileSet
 	files  []*ast.File
+	pkg    *types.Package
 	info   types.Info
 	events []Event
 	states []State
@@ -61,11 +62,11 @@ func readSource() (*source, error) {
 		return nil, err
 	}
 	config := types.Config{Importer: importer.ForCompiler(s.set, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })}
-	pkg, err := config.Check("states", s.set, s.files, &s.info)
+	s.pkg, err = config.Check("states", s.set, s.files, &s.info)
 	if err != nil {
 		return nil, err
 	}
-	s.readConstants(pkg)
+	s.readConstants()
 	s.readFuncs()
 	return s, nil
 }
@@ -84,9 +85,9 @@ func exportData() (map[string]string, error) {
 	return exports, nil
 }
 
-func (s *source) readConstants(pkg *types.Package) {
-	for _, name := range pkg.Scope().Names() {
-		c, ok := pkg.Scope().Lookup(name).(*types.Const)
+func (s *source) readConstants() {
+	for _, name := range s.pkg.Scope().Names() {
+		c, ok := s.pkg.Scope().Lookup(name).(*types.Const)
 		if !ok {
 			continue
 		}

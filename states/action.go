@@ -1,0 +1,22 @@
+package states
+
+import "time"
+
+// verdict is the result of a state's function for one observation: the event that ends the state,
+// or what to do in it.
+type verdict struct {
+	event    Event
+	why      string
+	commands []Command
+	reports  []Report
+	needs    Needs
+	done     bool
+	hopeless time.Time // see memory
+	lost     time.Time // see memory
+	alone    time.Time // see memory
+	forked   time.Time // see memory
+}
+
+func move(on Event, why string) verdict { return verdict{event: on, why: why} }
+
+func (v *verdict) report(code Code, text string) { v.reports = append(v.reports, Report{code, text}) }

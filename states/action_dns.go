@@ -1,0 +1,93 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// updateDNS publishes the healthy started voters if the zone differs, whatever has changed the
+// zone. It reports whether anything remains to be done. The zone was read since this member became
+// the leader.
+func (t *turn) updateDNS(v *verdict) (changing bool) {
+	if !t.DNS.Configured {
+		return false
+	}
+	if !t.claimIsOurs() {
+		return true
+	}
+	voters := t.publishable(v)
+	if len(voters) == 0 {
+		return true // an empty answer would be worse than an old one
+	}
+	want := t.wantedRecords(voters)
+	for _, w := range want {
+		if r := t.inTheWay(w.Name, w.Type); r != nil {
+			v.report(ZoneFailing, fmt.Sprintf("the %s record of %s cannot be published: delete the %s record of that name, which belongs to something else, or give the cluster another name", w.Type, w.Name, r.Type))
+		}
+	}
+	old, changed := t.recordChanges(want)
+	old = append(old, t.outdatedSRV()...)
+	if len(old) == 0 && len(changed) == 0 {
+		return false
+	}
+	v.commands = append(v.commands, PublishDNS{Old: old, New: changed})
+	v.needs.Zone = paceAfter(t.failsFor("publish DNS"))
+	return true
+}
+
+// publishable returns the instances of the voters that clients should use: the healthy ones, and
+// published ones that have not been unhealthy for longer than a restart may take. Instances that
+// the group is terminating are not included, because they withdraw themselves before they leave. If
+// AWS was not queried for a voter yet, it is queried first. If that voter is published, or was
+// missing in a single response, the result is empty and nothing is changed meanwhile, because its
+// DNS name is not known.
+func (t *turn) publishable(v *verdict) []Instance {
+	list := make([]Instance, 0, len(t.Cluster.Members))
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		if m.Learner || !m.Started() {
+			continue
+		}
+		in, ok := t.Group.Instance(m.Key())
+		if !ok && t.Group.Terminated(m.Key()) != Yes {
+			v.needs.Group = min(v.needs.Group, medium)
+			if t.published(m.Address) || t.Group.missing(m.Key()) {
+				return nil
+			}
+			continue
+		}
+		// Anyone can change the member list, and EC2 knows better. But a member that is no instance
+		// of the group serves clients too.
+		in.Address = cmp.Or(in.Address, m.Address)
+		switch {
+		case in.Leaving:
+			continue
+		case m.Health == Yes && !t.published(in.Address) && t.Group.At.Before(t.DNS.At): // it may have withdrawn itself since the group was read
+			v.needs.Group = min(v.needs.Group, medium)
+			return nil
+		}
+		if m.Health == Yes || t.published(in.Address) && !t.shouldWithdraw(m) {
+			list = append(list, in)
+		}
+	}
+	return list
+}
+
+// Drift reports whether the zone differs from what the rules would publish now, and returns the
+// differing records. It is known only with the facts on which a leader acts: fresh facts about
+// every member.
+func (o *Observation) Drift(c *Config) (Fact, []Record) {
+	t := turn{Observation: o, Config: c}
+	switch {
+	case !t.DNS.Configured || t.Name == "" || t.DNS.Known != Yes || t.Group.Known != Yes || t.Cluster.Known != Yes:
+		return Unknown, nil
+	case t.Now.Sub(t.Cluster.Asked) > staleMembers || t.Now.Sub(t.DNS.At) > 2*restZone || !t.claimIsOurs():
+		return Unknown, nil
+	}
+	voters := t.publishable(&verdict{})
+	if len(voters) == 0 {
+		return Unknown, nil
+	}
+	_, changed := t.recordChanges(t.wantedRecords(voters))
+	return Is(len(changed) > 0), changed
+}

@@ -1,0 +1,48 @@
+package states
+
+import "time"
+
+// finishJoin returns the commands that complete a join once the member is a voter.
+func (t *turn) finishJoin() []Command {
+	local := t.Local()
+	if !local.Serves() {
+		return nil
+	}
+	me, ok := t.Cluster.Member(local.MemberID)
+	voter := t.Cluster.Known == Yes && ok && !me.Learner && me.Started()
+	voters := VotersOf(t.Cluster.Members)
+	switch {
+	case voter && !t.Disk.Joined:
+		// The lock is released even if its owner is unknown: a daemon that died right after the
+		// promotion may have left it.
+		return []Command{RecordJoined{voters}, ReleaseJoinLock{}}
+	case voter && t.Disk.Voters != voters && !t.seeksKnown():
+		return append([]Command{RecordJoined{voters}}, t.releaseJoinLock()...)
+	case voter && t.Disk.SetAside:
+		return append([]Command{ForgetSetAside{}}, t.releaseJoinLock()...)
+	default:
+		return t.releaseJoinLock()
+	}
+}
+
+// joinLockTTL is the lease of the join lock. It is longer than a short pause of the joining daemon,
+// and short enough not to block other instances for long if that daemon dies.
+const joinLockTTL = 20 * time.Second
+
+// joinLockRenew is how often the owner renews the join lock.
+const joinLockRenew = 5 * time.Second
+
+// renewJoinLock acquires the join lock, or renews it every [joinLockRenew].
+func (t *turn) renewJoinLock() []Command {
+	if t.Now.Sub(t.Join.Held) < joinLockRenew || t.joinsWithoutLock() {
+		return nil
+	}
+	return []Command{HoldJoinLock{TTL: joinLockTTL}}
+}
+
+func (t *turn) releaseJoinLock() []Command {
+	if t.Join.Owner != t.Self.ID {
+		return nil
+	}
+	return []Command{ReleaseJoinLock{}}
+}

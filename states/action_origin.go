@@ -1,0 +1,46 @@
+package states
+
+// leaveStray returns the transition to Discovering if no server may run on the data: Discovering
+// handles such data.
+func (t *turn) leaveStray() (verdict, bool) {
+	o := t.origin()
+	if t.State == Discovering || t.State == Leaving || o == continues {
+		return verdict{}, false
+	}
+	if t.State == LeadingHousekeeping {
+		return move(LostLeadership, o.describe(t)), true
+	}
+	return move(StartOver, o.describe(t)), true
+}
+
+// discoverStray sets data aside that does not continue the history of the cluster. It may have
+// writes that exist nowhere else, so it is never deleted. Data of another instance, and data that
+// somebody has put here, may even be the last copy: it stays in its place until a cluster has a
+// quorum without a server on it.
+func (t *turn) discoverStray(o origin) verdict {
+	v := verdict{needs: joinNeeds(), why: o.describe(t)}
+	owner, _ := t.Group.Instance(t.Disk.Name)
+	free := o == forked || o == replaced
+	if free {
+		v.needs = Needs{Cluster: fast}
+	}
+	switch {
+	case t.Process.Stopping:
+		v.why += ": waiting for etcd to stop"
+	case t.Process.Running == Yes && (free || t.quorumBesides(t.Disk.Name) || o == ofAnother && owner.Up()):
+		v.why += ": stopping etcd"
+		v.commands = []Command{StopEtcd{Why: o.label(t)}}
+	case t.Process.Running == Yes: // it was started by hand, or by a daemon without this check, and the quorum may depend on it
+		v.why += ": keeping etcd running, because the other members have no quorum without it"
+		v.report(o.code(), v.why)
+	case free || t.Cluster.Known == Yes && t.Cluster.At.After(later(t.entered, t.Process.Exited)): // an older list may come from this very server
+		v.why += ": setting it aside"
+		v.commands = []Command{SetAsideData{Why: o.label(t), Keep: true}}
+	default:
+		v.why += ": keeping it, because no cluster with a quorum was found"
+		if t.Now.Sub(t.entered) > memberListTimeout { // the remedy would be wrong while a cluster can still be found
+			v.report(o.code(), v.why+"; "+o.remedy())
+		}
+	}
+	return v
+}

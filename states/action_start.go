@@ -1,0 +1,111 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// restart starts the server on its own data once the restart delay is over.
+func (t *turn) restart() verdict {
+	v := verdict{needs: Needs{Cluster: restCluster}}
+	if t.Process.Reason == ExitNewer {
+		v.needs.Group, v.needs.Peers = slow, medium // the other members may know the version
+	}
+	start := t.restartCommand()
+	switch {
+	case !start.Minor.Known():
+		v.why = "the etcd version of the data is unknown: set --etcd-version to it"
+	case !t.isInstalled(start.Minor) && t.newerThanRecorded().Known():
+		v.why = fmt.Sprintf("the data was written by an etcd newer than %s, and no %s server is installed", t.Disk.Minor, start.Minor)
+	case !t.isInstalled(start.Minor):
+		v.why = fmt.Sprintf("the data was last used by etcd %s, and no %s server is installed", start.Minor, start.Minor)
+	case start.Name == "": // the address is unknown too
+		v.why = "waiting for the instance ID and address from the metadata service"
+	case t.origin() != continues:
+		v.why = t.origin().describe(t)
+	case !t.startDue():
+		v.why = "etcd keeps ending: waiting before the next start"
+		v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row: %s", t.Process.Exits, t.Process.Detail))
+		return v
+	default:
+		v.why = "etcd is not running: restarting it"
+		v.commands = []Command{start}
+		return v
+	}
+	v.report(RestartBlocked, v.why)
+	return v
+}
+
+// restartCommand uses the server that last ran on the data: the version is derived from the data,
+// never from memory or configuration alone. Data of another supervisor has no record. For it, the
+// oldest installed server up to the wanted version is tried first, because the data rejects a
+// server that is too old, but a server that is too new changes the data.
+func (t *turn) restartCommand() StartEtcd {
+	start := StartEtcd{
+		Minor: cmp.Or(t.newerThanRecorded(), t.Disk.Minor, t.oldestServer()), Name: t.Self.ID,
+		Address: t.Self.Address, State: ClusterRestart, Encryption: t.Disk.Encryption,
+	}
+	if t.Disk.Restored && !t.Disk.Joined {
+		start.Encryption = t.newEncryption(start.Minor)
+	}
+	return start
+}
+
+// runStopped handles a member whose server is not running.
+func (t *turn) runStopped() verdict {
+	p := &t.Process
+	v := verdict{needs: Needs{Cluster: restCluster}}
+	switch {
+	case p.Running == Unknown:
+		v.why = "checking the etcd process"
+	case t.Disk.State == DiskEmpty:
+		return move(StartOver, "the data directory is empty")
+	case t.Disk.State == DiskUnknown:
+		v.why = cmp.Or(t.Disk.Error, "checking the data directory")
+		v.report(DataUnreadable, v.why)
+	case p.Reason == ExitRemoved && t.Disk.State == DiskMember:
+		return t.runRemoved()
+	case p.Reason == ExitCorrupt || t.Disk.State == DiskBroken:
+		return t.runBroken()
+	default:
+		return t.restart()
+	}
+	return v
+}
+
+// runBroken handles data that no server can read. It is set aside only if the other members have a
+// quorum without it. Until then it may be the copy that is needed.
+func (t *turn) runBroken() verdict {
+	v := verdict{needs: joinNeeds()}
+	if t.Disk.State == DiskBroken && !t.Disk.Joined {
+		v.why, v.commands = "the data is not that of a voter: joining again with an empty disk", []Command{SetAsideData{Why: "no usable member"}}
+		return v
+	}
+	_, healthy := t.Cluster.Voters()
+	voters := t.Cluster.votersBesides(t.Self.ID)
+	if mine := t.ownMember(); mine == nil || !mine.Learner { // a learner does not vote, and its data is only a copy; it exists if the daemon was restarted during a join
+		voters++
+	}
+	if t.Cluster.Known == Yes && t.Cluster.Asked.After(t.Process.Exited) && healthy >= Quorum(voters) {
+		v.why = "the data cannot be read and the other members have a quorum: setting it aside and joining again"
+		v.commands = []Command{SetAsideData{Why: "data cannot be read"}}
+		return v
+	}
+	if t.Disk.State == DiskMember && t.startDue() {
+		v.commands = []Command{t.restartCommand()}
+	}
+	v.why = "the data cannot be read, but the other members have no quorum without it: keeping it and retrying"
+	v.report(DataUnreadable, "the data directory cannot be read: "+cmp.Or(t.Process.Detail, t.Disk.Error))
+	return v
+}
+
+// votersBesides returns the number of voters without the named one.
+func (c *Cluster) votersBesides(name string) int {
+	n := 0
+	for i := range c.Members {
+		if m := &c.Members[i]; !m.Learner && m.Name != name {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,39 @@
+package states
+
+import "time"
+
+// Archive is the writer that archives the cluster to S3. The daemon of the leader runs it. For a
+// moment there may be two, which do not damage each other (docs/archive-format.md).
+type Archive struct {
+	Configured bool
+	Running    bool
+	Started    time.Time
+	Revision   int64     // the newest that is in the archive
+	Complete   time.Time // the archive contains everything that was written before; zero until that is known
+	Error      string    // why it falls behind
+	Finished   bool      // the archive contains everything that the stopped server of this instance has
+	Old        int64     // the revision of a full snapshot that is old enough to compact the cluster up to it; 0 if there is none
+
+	Restoring    string // what the restore of data to this instance does now; empty if none runs
+	RestoreError string // why the last one failed
+}
+
+// behind returns for how long the archive may lack changes.
+func (a *Archive) behind(now time.Time) time.Duration { return now.Sub(later(a.Started, a.Complete)) }
+
+// archiveDelay is how far the archive may fall behind before that is reported.
+const archiveDelay = time.Minute
+
+// Verification is the last verification of the archive, whichever instance has made it: the newest
+// revision was rebuilt from S3 alone, and compared with the cluster.
+type Verification struct {
+	Known    bool      // the cluster has an archive, and the last verification was read from it
+	Running  bool      // on this instance
+	Time     time.Time // when it began; zero if there was none
+	Revision int64     // that was rebuilt
+	Received time.Time // when the archive received that revision
+	Oldest   time.Time // every moment since then can be restored
+	Damage   string    // how the archive differed from the cluster; empty if it did not
+	Failed   time.Time // when this instance last failed to verify it; zero after a success
+	Error    string    // why it failed
+}

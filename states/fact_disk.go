@@ -1,0 +1,49 @@
+package states
+
+// DiskState is the content of the data directory.
+type DiskState uint8
+
+// Only DiskEmpty permits a bootstrap or a join. DiskUnknown (unreadable, or not checked yet)
+// permits nothing.
+const (
+	DiskUnknown DiskState = iota
+	DiskEmpty
+	DiskMember // it has a write-ahead log
+	DiskBroken // it has files, but no write-ahead log with which a server could start
+)
+
+// Disk is the data directory, and the record that the daemon keeps beside it.
+type Disk struct {
+	State   DiskState
+	Cluster uint64 // ID of the cluster whose data this is; 0 if unknown
+	Member  uint64 // ID of the member whose data this is; 0 if unknown
+	// Swapped is set if the data is not what the server of the record has written: somebody has
+	// restored or copied it.
+	Swapped bool
+	Kept    string // the newest directory in kept/ with [OwnWrites]; empty if there is none
+	Voters  string // the instances of the cluster's voters, as this daemon has recorded them, with spaces between them
+	// From the record; zero if there is none (data of another supervisor).
+	Minor   MinorVersion // the server that last ran on this data
+	Version MinorVersion // of data without a record: older servers cannot read it; unknown if the data does not contain it
+	Name    string       // the instance that ran the server
+	Address string
+	// Own is set if the record was provably written by this very machine. Otherwise its origin is
+	// not known: a volume can be attached to another instance, or created from a snapshot of
+	// another one, and contains the record.
+	Own bool
+	// Joined is set once the member on this disk was seen as a voter. The cluster does not depend
+	// on the data of a learner.
+	Joined   bool
+	Restored bool // the data was restored for a new cluster
+	SetAside bool // data of an earlier member is kept beside this data
+	// Encryption is that of the server that runs, or ran last.
+	Encryption Encryption
+	Trust      Trust  // of the server that runs, or ran last
+	Snapshot   uint64 // raft index of the newest snapshot: no server reads older log entries any more; 0 if there is none
+	Error      string // why State is DiskUnknown or DiskBroken
+	// Size and free space of the file system, in bytes; both are 0 if unknown.
+	Free, Size uint64
+}
+
+// OwnWrites is the reason for keeping data with writes that may exist nowhere else.
+const OwnWrites = "may have writes of its own"

@@ -1,0 +1,37 @@
+package states
+
+import "time"
+
+// ExitReason is why the etcd process ended, derived from its exit status and its last log lines.
+type ExitReason uint8
+
+// etcd exits with status 0 if its member was removed (server/etcdmain/etcd.go). That is not a
+// crash, and a restart on the same data has the same result.
+const (
+	ExitNone         ExitReason = iota // it has not exited
+	ExitCrash                          // killed, panicked, or any other reason
+	ExitStopped                        // stopped by the daemon
+	ExitRemoved                        // the cluster has removed this member
+	ExitCorrupt                        // the data cannot be read back
+	ExitStale                          // the given member list does not match that of the running cluster
+	ExitUnstarted                      // no process was created: the server is missing or not executable
+	ExitRefused                        // invalid flag, address in use, version rejected: the same start fails again
+	ExitBootstrapped                   // started to form a cluster that is already running with this member
+	ExitNewer                          // rejected its data, because a newer server has raised the version of the data
+)
+
+// Process is the etcd process of this instance.
+type Process struct {
+	Running  Fact
+	Stopping bool // asked to stop, and still running
+	PID      int
+	Minor    MinorVersion // the server that is running, or ran last
+	Started  time.Time
+	Exited   time.Time // zero while running, or if it never ran under this daemon
+	Reason   ExitReason
+	Exits    int    // consecutive exits without a healthy period between them
+	Detail   string // for display: exit status and last log lines
+	Quota    int64  // see [Database]; servers before 3.6 do not report it
+	Clients  string // the URLs at which it listens for clients, from its command line; empty if not known
+	Refused  string // why etcd does not start with the settings of the operator, in its own words
+}

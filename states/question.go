@@ -1,0 +1,21 @@
+package states
+
+import "time"
+
+// turn is the input of the functions of the states.
+type turn struct {
+	*Observation
+	*Config
+	State State
+	memory
+	seeks Fact // the answer of seeksKnown, which several duties ask for
+}
+
+// memory is what a machine remembers between turns.
+type memory struct {
+	entered  time.Time // when the current state was entered
+	hopeless time.Time // since when the launch of this instance cannot succeed; zero while it can
+	lost     time.Time // since when the quorum cannot return; zero while it can, or if that does not matter
+	alone    time.Time // since when the member list lacks most voters that this member knew; see watchForks
+	forked   time.Time // when that proved to be wrong; zero if it did not, and once the data is away
+}

@@ -1,0 +1,154 @@
+package states
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// bootstrapDue reports whether this instance, with an empty disk and no running cluster found, may
+// form a new one. Missing answers are never enough: a claim must list this instance, or the
+// instance must be permitted to create one.
+func (t *turn) bootstrapDue() (string, bool) {
+	switch {
+	case t.Group.Known != Yes: // the group also contains the name of the cluster
+		return "waiting for the auto-scaling group to be read", false
+	case t.Claim.Store == ClaimNowhere:
+		return t.bootstrapDueWithoutClaim()
+	case t.Claim.Known != Yes:
+		return "waiting for the bootstrap claim to be read", false
+	case t.Claim.Foreign != "":
+		return "cannot use the bootstrap claim: " + t.Claim.Foreign, false
+	case t.Claim.Store == ClaimInS3 && t.DNS.Configured && t.DNS.Known != Yes && t.Claim.Record.State == ClaimPending && !t.inPendingClaim(): // else they are read together
+		return "waiting for the hosted zone to be read: it shows whether an earlier cluster has served", false
+	case t.lacksClaim() && t.Archive.Configured:
+		return t.publishedName() + " is published but no claim exists: the cluster may be unreachable; if all its instances are terminated, run etcd-appliance restore --cluster", false
+	case t.lacksClaim():
+		return t.publishedName() + " is published but no claim exists: an older cluster may be unreachable; delete the record to allow a new cluster", false
+	case t.Claim.Exists == No:
+		return t.groupComplete()
+	case t.inPendingClaim():
+		if t.Disk.SetAside && !t.Claim.Record.restores() {
+			return "the data of the first start was set aside: joining once the other members have formed the cluster", false
+		}
+		if why := t.silentPeer(); why != "" {
+			return why, false
+		}
+		return "listed in the bootstrap claim", true
+	case t.totalLoss():
+		return t.afterTotalLoss()
+	case t.Claim.Record.State == ClaimPending:
+		return "waiting for the instances of the bootstrap claim to form the cluster", false
+	default:
+		return "the cluster of the claim is unreachable: waiting, because its members may still have their data", false
+	}
+}
+
+// bootstrapDueWithoutClaim decides without a record of earlier clusters. A cluster that has lost
+// its quorum, and whose last server is just being restarted, looks as if there were none. So it
+// waits for such a server.
+func (t *turn) bootstrapDueWithoutClaim() (string, bool) {
+	why, whole := t.groupComplete()
+	if whole && t.waitsForMembers(totalLossWait) {
+		return "all instances are up, but an existing cluster cannot be ruled out: waiting 2m for a server", false
+	}
+	return why, whole
+}
+
+// groupComplete reports whether all instances of the group are up and no etcd serves on any of
+// them.
+func (t *turn) groupComplete() (string, bool) {
+	up, wanted := t.countUp(), t.Group.Desired
+	self, _ := t.Group.Instance(t.Self.ID)
+	switch {
+	case t.Now.Sub(t.Group.At) > staleGroup:
+		return "waiting for current data of the auto-scaling group", false
+	case !self.InGroup || self.Address == "":
+		return "waiting for the auto-scaling group to list this instance", false
+	case wanted <= 0 || up < wanted && !t.restoresAfterLoss(): // one instance is enough for a restore
+		return fmt.Sprintf("waiting for the group: %d of %d instances are up", up, wanted), false
+	case up > wanted && t.Claim.Store == ClaimNowhere: // each instance derives the members from the group, and all must derive the same
+		return fmt.Sprintf("waiting for the group: %d instances are up, and it wants %d", up, wanted), false
+	}
+	if why := t.silentPeer(); why != "" {
+		return why, false
+	}
+	return "all instances are up and no cluster exists", true
+}
+
+// countUp returns how many instances of the group are up.
+func (t *turn) countUp() (up int) {
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.InGroup && in.Up() {
+			up++
+		}
+	}
+	return up
+}
+
+// totalLoss reports whether every instance of the claim is provably terminated, or is this one and
+// has lost its data, and the complete group runs no cluster. Without a claim nothing is proven.
+func (t *turn) totalLoss() bool {
+	if len(t.Claim.Record.Members) == 0 {
+		return false
+	}
+	for _, m := range t.Claim.Record.Members {
+		lost := m.ID == t.Self.ID && t.Disk.State == DiskEmpty && t.Claim.Record.State == ClaimFormed
+		if !lost && t.Group.Terminated(m.ID) != Yes {
+			return false
+		}
+	}
+	_, whole := t.groupComplete()
+	return whole
+}
+
+const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated, with its data: "
+
+// afterTotalLoss applies the --on-total-loss setting. The list in the claim can be out of date:
+// while AWS does not answer, members are replaced without an update of the claim. So even a pending
+// claim may belong to a cluster of other instances, whose servers are only down for a moment. If a
+// new cluster is permitted at all, it waits for such servers.
+func (t *turn) afterTotalLoss() (string, bool) {
+	switch {
+	case t.restoresAfterLoss() && t.waitsForMembers(t.restoreWait()):
+		return totalLossReason + "waiting for a member to come back", false
+	case t.restoresAfterLoss():
+		return totalLossReason + "restoring the cluster from its archive", true
+	case t.neverFormed() && t.waitsForMembers(totalLossWait):
+		return "every instance of the bootstrap claim was terminated before the cluster had formed: waiting 2m for a server", false
+	case t.neverFormed():
+		return "every instance of the bootstrap claim was terminated before the cluster had formed: replacing the claim", true
+	case t.OnTotalLoss != NewOnTotalLoss:
+		return totalLossReason + "halted (--on-total-loss=halt); on one instance, run: etcd-appliance restore --cluster BACKUP", false
+	case t.waitsForMembers(totalLossWait):
+		return totalLossReason + "waiting 2m for a member to come back", false
+	default:
+		return totalLossReason + "forming a new, empty cluster", true
+	}
+}
+
+// totalLossWait is how long no server of the group may answer before a total loss is accepted. It
+// is several times the longest pause between two starts of a server that keeps crashing.
+const totalLossWait = 2 * time.Minute
+
+// restoreWait returns how long no server of the group may answer before a lost cluster is restored:
+// the members of the lost cluster are stopped when they find out. EC2 lists an instance as lost
+// while it still shuts down, and may still archive changes. When all others have been launched,
+// that is over. But a member that the claim does not list yet may have survived, and only be down
+// for a moment.
+func (t *turn) restoreWait() time.Duration {
+	switch {
+	case slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.Served }):
+		return totalLossWait
+	case t.countUp() < t.Group.Desired:
+		return time.Minute
+	}
+	return 5 * time.Second
+}
+
+// waitsForMembers reports whether it is too early to conclude that a group without a running server
+// has no cluster: an earlier server may only be down for a moment. The time in this state proves
+// nothing: the daemon may have been paused, and a cluster may have served in the meantime.
+func (t *turn) waitsForMembers(wait time.Duration) bool {
+	return t.State == Discovering && t.Now.Sub(later(t.entered, t.LastServer)) < wait
+}

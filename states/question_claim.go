@@ -1,0 +1,70 @@
+package states
+
+import (
+	"fmt"
+	"slices"
+)
+
+// inPendingClaim reports whether this instance is one of those that are to form the cluster. The
+// record is empty if the claim was not read, does not exist or is not ours.
+func (t *turn) inPendingClaim() bool {
+	r := &t.Claim.Record
+	return r.State == ClaimPending && r.Has(t.Self.ID)
+}
+
+// claimIsOurs reports whether this cluster may change what is published under its name.
+func (t *turn) claimIsOurs() bool {
+	return t.Claim.Store == ClaimNowhere || t.Claim.Record.isOf(t.Cluster.ID, t.PeerPort)
+}
+
+// claimIsOutdated reports whether the claim was that of this cluster, and is now damaged, or an old
+// one that somebody has put back.
+func (t *turn) claimIsOutdated() bool {
+	c, h := &t.Claim, &t.Cluster.History
+	old := slices.ContainsFunc(h.Clusters, func(id uint64) bool { return h.Replaces(id) && c.Record.isOf(id, t.PeerPort) })
+	return h.EndsWith(t.Cluster.ID) && (c.Damaged || old)
+}
+
+// lacksClaim reports whether somebody has deleted the claim of a cluster that served.
+func (t *turn) lacksClaim() bool { return t.Claim.Exists == No && t.publishedName() != "" }
+
+// neverFormed reports whether the cluster of the claim never served, as far as known: its leader
+// would have closed the claim and published the cluster within seconds. A claim that replaces a
+// cluster stands for the data of that one.
+func (t *turn) neverFormed() bool {
+	r := &t.Claim.Record
+	return r.State == ClaimPending && r.Restore.Cluster == 0 && len(r.Replaced) == 0 && t.publishedName() == ""
+}
+
+// replacedClusters returns the clusters that this one has replaced. Its claim can name more than
+// its data: clusters that were lost before they were archived, or that a release without this list
+// has replaced.
+func (t *turn) replacedClusters() []uint64 {
+	list := slices.Clone(t.Cluster.History.Clusters)
+	if t.claimIsOurs() {
+		for _, id := range t.Claim.Record.Replaced {
+			if !slices.Contains(list, id) {
+				list = append(list, id)
+			}
+		}
+	}
+	return slices.DeleteFunc(list, func(id uint64) bool { return id == t.Cluster.ID })
+}
+
+// restoresAfterLoss reports whether a new cluster after a total loss starts with data from the
+// archive. A restore that has begun is continued, whatever the setting is.
+func (t *turn) restoresAfterLoss() bool {
+	return t.Archive.Configured && t.Claim.Record.restores() || t.OnTotalLoss == RestoreOnTotalLoss && !t.neverFormed()
+}
+
+// hasOnlyCopy reports whether the new cluster is to start with data that this instance has kept,
+// and has not yet.
+func (t *turn) hasOnlyCopy() bool {
+	return t.inPendingClaim() && t.Claim.Record.Restore.Kept && t.Disk.State == DiskEmpty
+}
+
+// reviewReason is why a restored member stays alone.
+const reviewReason = "waiting for an operator to approve the restored data: run etcd-appliance restore --cluster"
+
+// newToken returns a token that no other bootstrap has.
+func (t *turn) newToken() string { return fmt.Sprintf("%s-%s-%d", t.Name, t.Self.ID, t.Now.Unix()) }

@@ -1,0 +1,39 @@
+package states
+
+import (
+	"slices"
+	"time"
+)
+
+// defragmentInterval is the minimum time between two restarts of a server for its database. What a
+// compaction frees is often needed again within the hour.
+const defragmentInterval = 24 * time.Hour
+
+// firstDefragmentingStart is the first minor that can defragment its database before it serves.
+var firstDefragmentingStart = MinorVersion{3, 5}
+
+// restartFrees reports whether a restart of the server of a database would free enough of it. It
+// would free nothing below a threshold of the operator. All members should have the same one.
+func (t *turn) restartFrees(d *Database) bool { return d.wasteful() && d.free() >= t.DefragmentFrom }
+
+// defragments reports whether the server of this member is to be restarted for its database, which
+// it defragments before it serves. A server that defragments while it serves leaves its clients
+// without an answer for seconds, and for as long as a client reads a snapshot from it. After a
+// restart they continue with another member at once. So this is an upgrade to the same version,
+// with the same lock and conditions.
+func (t *turn) defragments() bool {
+	d := &t.Local().Database
+	n, _ := t.Cluster.Voters()
+	return t.restartFrees(d) && n >= 3 && !t.Process.Minor.Less(firstDefragmentingStart) &&
+		t.Now.Sub(t.Process.Started) >= defragmentInterval && t.Disk.Free > uint64(d.Size+1<<30) //nolint:gosec // sizes are positive
+}
+
+// othersDefragment reports whether the server of another member is still to be restarted for its
+// database.
+func (t *turn) othersDefragment() bool {
+	return slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.ID != t.Local().MemberID && t.restartFrees(&m.Database) })
+}
+
+// compactPause is the time between two compactions because of a nearly full database. The server
+// needs some of it to free the space.
+const compactPause = 5 * time.Minute

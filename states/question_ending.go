@@ -1,0 +1,62 @@
+package states
+
+import (
+	"slices"
+	"strings"
+)
+
+// endsWithGroup reports whether the cluster ends with its group, whose desired capacity is 0. There
+// is no member to hand over to then. But while an operator moves the cluster to another group, it
+// has members there, and this one must leave it like any other. So an old member list proves
+// nothing while the cluster may answer.
+func (t *turn) endsWithGroup() bool {
+	g, c := &t.Group, &t.Cluster
+	switch {
+	case t.Ending.Terminating != Yes || g.Known != Yes || g.Desired != 0 || len(g.Silent) > 0:
+		return false
+	case c.Known == Yes && !c.At.Before(t.entered):
+		return !slices.ContainsFunc(c.Members, func(m Member) bool { return t.staysElsewhere(m.Key()) })
+	case c.Known == No || t.Process.Running == No:
+		return !slices.ContainsFunc(strings.Fields(t.Disk.Voters), t.staysElsewhere)
+	}
+	return false
+}
+
+// staysElsewhere reports whether a member may stay when the group has terminated all of its
+// instances.
+func (t *turn) staysElsewhere(key string) bool {
+	in, _ := t.Group.Instance(key)
+	return key != t.Self.ID && !in.InGroup && !in.Leaving && t.Group.Terminated(key) != Yes
+}
+
+// archivesLast reports whether the instance must wait until the last changes are archived. It does
+// so for 5 minutes, or for 5 seconds after the daemon was asked to stop.
+func (t *turn) archivesLast() bool {
+	return t.hasUnarchivedWrites() && t.Ending.hasTime(t.Now) && t.Now.Sub(later(t.Process.Exited, t.Group.Hook.Since)) < leaveTimeout
+}
+
+// hasUnarchivedWrites reports whether the archive may lack what the stopped server of this instance
+// has, and the cluster ends with its group. A write is acknowledged by a member that has applied
+// it. So nothing is lost if each instance stops its server, and then archives what that has and the
+// archive lacks.
+func (t *turn) hasUnarchivedWrites() bool {
+	return t.Archive.Configured && t.endsWithGroup() && t.Process.Running == No && t.Disk.State == DiskMember && !t.Archive.Finished
+}
+
+// mustRestart reports whether a server that ended by itself is restarted for the remaining time.
+// Only a running member can leave the cluster, and one that never left may cost the quorum when its
+// instance is terminated. A daemon that is in this state without having been asked to stop runs on
+// such an instance.
+func (t *turn) mustRestart() bool {
+	reason := t.Process.Reason
+	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined &&
+		(reason != ExitRemoved || t.removed() == No) && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
+}
+
+// terminationUnclear reports whether the operating system may have stopped the daemon because the
+// instance is being terminated. That is then the last moment to leave the cluster. The metadata
+// service runs on the instance, and answers at once or not at all.
+func (t *turn) terminationUnclear() bool {
+	e := &t.Ending
+	return e.Terminating != Yes && (e.Asked.Before(e.Requested) || e.Announced == Yes) && e.hasTime(t.Now)
+}

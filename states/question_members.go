@@ -1,0 +1,151 @@
+package states
+
+import (
+	"fmt"
+	"slices"
+)
+
+// ownMember finds the member of this instance: by name, or by address if it has never started.
+func (t *turn) ownMember() *Member {
+	for i := range t.Cluster.Members {
+		if m := &t.Cluster.Members[i]; m.Name == t.Self.ID || m.Address == t.Self.Address && m.Name == "" {
+			return m
+		}
+	}
+	for i := range t.Cluster.Members { // a member at this address that another supervisor has named
+		if m := &t.Cluster.Members[i]; m.Address == t.Self.Address {
+			return m
+		}
+	}
+	return nil
+}
+
+// isHealthyMember reports whether the cluster benefits from the local server. A server that was
+// asked to stop does not count, however long that takes: a process that waits for its disk does not
+// end even if it is killed.
+func (t *turn) isHealthyMember() bool {
+	me, listed := t.Cluster.Member(t.Local().MemberID)
+	return t.Cluster.Known == Yes && listed && me.Health == Yes && !t.Process.Stopping
+}
+
+// mayServe reports whether a member is not known to be unhealthy.
+func (t *turn) mayServe(name string) bool {
+	return slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Name == name && m.Health != No })
+}
+
+// successor returns the healthy voter that has applied most. Voters whose instances stay in the
+// group come first.
+func (t *turn) successor(besides uint64) *Member {
+	var best *Member
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		if m.ID == besides || m.Learner || m.Health != Yes {
+			continue
+		}
+		if best == nil || t.staysInGroup(m) && !t.staysInGroup(best) || t.staysInGroup(m) == t.staysInGroup(best) && m.Applied > best.Applied {
+			best = m
+		}
+	}
+	return best
+}
+
+// staysInGroup reports whether the instance of a member is known to stay in the group.
+func (t *turn) staysInGroup(m *Member) bool {
+	in, ok := t.Group.Instance(m.Key())
+	return ok && in.InGroup
+}
+
+// twin returns the healthy member whose address a member has that has never started. Somebody has
+// added that one by hand, with another port: etcd refuses a URL that it knows, and a daemon first
+// removes the earlier member of its instance.
+func (c *Cluster) twin(m *Member) *Member {
+	i := slices.IndexFunc(c.Members, func(other Member) bool { return other.Address == m.Address && other.Started() && other.Health == Yes })
+	if m.Started() || i < 0 {
+		return nil
+	}
+	return &c.Members[i]
+}
+
+// A cluster without a quorum waits, because only an operator can know whether its members come
+// back. The quorum cannot, if too many of them are terminated. With [Config.RecoverAfter], the
+// daemon of the member with the newest data then replaces the cluster, in the same way as
+// etcd-appliance recover: by one change of the claim.
+
+// newest returns the member with the newest data, of those that answer while there is no quorum;
+// nil if none does. All have applied parts of one history, so the one that has applied most has all
+// that the others have. If several have, all daemons choose the same, and a voter if there is one:
+// an instance that is joining replaces nothing.
+func (c *Cluster) newest() *Member {
+	var best *Member
+	for i := range c.Remaining {
+		if m := &c.Remaining[i]; m.Applied > 0 && (best == nil || m.Applied > best.Applied || m.Applied == best.Applied && best.Learner) {
+			best = m
+		}
+	}
+	return best
+}
+
+// maxLag is the number of entries that a member may be behind and still follow. A server that has
+// applied so many fewer than were committed rejects requests (etcdserver/v3_server.go
+// maxGapBetweenApplyAndCommitIndex).
+const maxLag = 5000
+
+// followsSlowly reports whether an unhealthy member still follows this leader: it applies new
+// entries, and is not far behind. It is overloaded then, as by clients that read large ranges. A
+// member with a stalled disk applies nothing.
+func (t *turn) followsSlowly(m *Member) bool {
+	return t.Now.Sub(m.Advanced) < drainGrace && m.Applied+maxLag > t.Local().Applied
+}
+
+// joinsWithoutLock reports whether a member joins without the join lock. Under the alarm NOSPACE
+// etcd grants no leases (server/etcdserver/apply/capped.go), but accepts changes of the membership,
+// and the cluster must still be able to replace its members. Safety does not depend on the lock,
+// because etcd accepts one learner at a time.
+func (t *turn) joinsWithoutLock() bool {
+	return slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Alarm == noSpace })
+}
+
+// healthyReason is the signal that the next instance may be replaced. No other reason may contain
+// it.
+const healthyReason = "cluster is healthy"
+
+// unhealthyReason returns why the cluster is not healthy, as far as its members report; empty if it
+// is. A healthy cluster has as many healthy voters as the desired capacity of the group, no other
+// members and no alarm. A cluster with fewer voters has a quorum, but may lose it with the next
+// instance.
+func (o *Observation) unhealthyReason() string {
+	if o.Claim.Record.Restore.Review {
+		return reviewReason
+	}
+	n, unhealthy := 0, ""
+	for i := range o.Cluster.Members {
+		m := &o.Cluster.Members[i]
+		switch {
+		case m.Alarm != "":
+			return m.Alarm + " alarm"
+		case m.Learner:
+			return m.Key() + " is joining"
+		case m.Health != Yes:
+			unhealthy = m.Key()
+		}
+		n++
+	}
+	switch {
+	case o.Cluster.Known != Yes:
+		return "no quorum"
+	case o.Group.Known != Yes:
+		return "waiting for the auto-scaling group to be read"
+	case n != o.Group.Desired:
+		return fmt.Sprintf("the cluster has %s, the group wants %d: do not replace an instance now", countVoters(n), o.Group.Desired)
+	case unhealthy != "":
+		return unhealthy + " is unhealthy: do not replace another instance now"
+	}
+	return ""
+}
+
+func countVoters(n int) string {
+	if n == 1 {
+		return "1 voter"
+	}
+	return fmt.Sprintf("%d voters", n)
+}

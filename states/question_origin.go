@@ -1,0 +1,82 @@
+package states
+
+// origin answers whose data is on the disk, and whether it continues the history of the cluster. No
+// server may run on data that does not: two servers would vote as one member, or clients would read
+// what the cluster has never written. etcd does not notice that itself: after all these accidents,
+// the cluster ID and often the member ID are the same (docs/decisions/0017-one-history.md).
+type origin uint8
+
+const (
+	continues origin = iota // or nothing speaks against it
+	ofAnother               // it is the data of another instance: a volume was attached to the wrong one
+	swapped                 // somebody has restored or copied it under the record of this instance
+	forked                  // its server was made a cluster of its own, while the others are still the cluster
+	replaced                // its cluster was replaced by a restore
+)
+
+func (t *turn) origin() origin {
+	d, c := &t.Disk, &t.Claim
+	// Restored data is obsolete too if the instances have formed another cluster in the meantime.
+	late := d.Restored && !d.Joined && c.Known == Yes && c.Exists == Yes && c.Foreign == "" && c.Record.Cluster(t.PeerTLS, t.PeerPort) != d.Cluster
+	switch {
+	case d.State != DiskMember && d.State != DiskBroken:
+		return continues
+	// Data without a record was never used by this daemon, but by another supervisor, and proves
+	// nothing.
+	case t.Self.ID != "" && IsInstanceID(d.Name) && d.Name != t.Self.ID:
+		return ofAnother
+	case d.Swapped:
+		return swapped
+	case !t.forked.IsZero():
+		return forked
+	case d.State == DiskMember && d.Cluster != 0 && (late || c.Record.replaces(d.Cluster)):
+		return replaced
+	}
+	return continues
+}
+
+// describe says why no server may run on the data.
+func (o origin) describe(t *turn) string {
+	switch o {
+	case ofAnother:
+		return "the data directory holds the data of " + t.Disk.Name + ", which must not run on this instance"
+	case swapped:
+		return "somebody has restored or copied the data in the data directory, and it does not continue that of the cluster"
+	case forked:
+		return "the etcd of this instance was made a cluster of its own, and the others are still the cluster"
+	case replaced:
+		return "the cluster of this data was replaced"
+	case continues:
+	}
+	return ""
+}
+
+// label is a part of the name of the directory in kept/.
+func (o origin) label(t *turn) string {
+	switch o {
+	case ofAnother:
+		return "data of " + t.Disk.Name
+	case swapped:
+		return "restored or copied by hand"
+	case forked:
+		return OwnWrites
+	case replaced:
+		return "its cluster was replaced"
+	case continues:
+	}
+	return ""
+}
+
+func (o origin) code() Code {
+	if o == ofAnother {
+		return ForeignData
+	}
+	return DataSwapped
+}
+
+func (o origin) remedy() string {
+	if o == ofAnother {
+		return "move the volume back to that instance, or move the data away if it is not needed"
+	}
+	return "start the other members, or delete appliance.json beside the data to start a server on it"
+}

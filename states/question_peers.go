@@ -1,0 +1,73 @@
+package states
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// stalePeers is the maximum age of the peers' answers with which a cluster is formed.
+const stalePeers = 3 * time.Second
+
+// silentPeer names a running instance of the group that has recently neither answered nor refused a
+// connection. An instance that only does not answer may be a member of a cluster to which this one
+// belonged, and beside which it must not form a new one.
+func (t *turn) silentPeer() string {
+	if t.Now.Sub(t.Polled) > stalePeers {
+		return "checking the peers"
+	}
+	for i := range t.Group.Instances {
+		in := &t.Group.Instances[i]
+		if !in.InGroup || in.State != InstanceRunning || in.ID == t.Self.ID {
+			continue
+		}
+		if !slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID && p.Answers != Unknown }) {
+			return fmt.Sprintf("waiting for %s to accept or refuse a connection", in.ID)
+		}
+	}
+	return ""
+}
+
+// runningClusters returns one answering peer of each cluster with started members, by cluster ID. A
+// server that still waits for the majority of a new cluster lists members too, but none of them has
+// published a client URL.
+func (t *turn) runningClusters() []*Peer {
+	var found []*Peer
+	for i := range t.Peers {
+		p := &t.Peers[i]
+		if t.Claim.Record.replaces(p.ClusterID) || !slices.ContainsFunc(p.Members, func(m Member) bool { return m.Started() }) {
+			continue
+		}
+		if !slices.ContainsFunc(found, func(f *Peer) bool { return f.ClusterID == p.ClusterID }) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// startsLate reports whether the running cluster is that of the pending claim, and this instance is
+// listed in both but never started.
+func (t *turn) startsLate(p *Peer) bool {
+	return t.inPendingClaim() && !t.Disk.SetAside && t.unstartedIn(p)
+}
+
+// unstartedIn reports whether this instance is a voter of the peer's cluster that has never
+// started.
+func (t *turn) unstartedIn(p *Peer) bool {
+	for i := range p.Members {
+		if m := &p.Members[i]; m.Address == t.Self.Address {
+			return !m.Started() && !m.Learner
+		}
+	}
+	return false
+}
+
+// replacedServer names an instance on which a server of a replaced cluster still answers.
+func (t *turn) replacedServer() string {
+	for i := range t.Peers {
+		if p := &t.Peers[i]; t.Claim.Record.replaces(p.ClusterID) {
+			return p.InstanceID
+		}
+	}
+	return ""
+}

@@ -1,0 +1,25 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// keepArchive runs the writer while this member is the leader. A leaving instance stops it itself, before it stops etcd.
+func (t *turn) keepArchive(v *verdict) {
+	a := &t.Archive
+	switch leads := t.State == LeadingHousekeeping && !t.seeksKnown(); {
+	case leads && a.Configured && !a.Running && t.Cluster.Known == Yes: // else it may be a member that was made a cluster of its own
+		v.commands = append(v.commands, StartArchive{})
+		if a.Error != "" {
+			v.report(ArchiveBehind, "the cluster is not archived: "+a.Error)
+		}
+	case leads && a.Running:
+		if behind := a.behind(t.Now); behind > archiveDelay {
+			v.report(ArchiveBehind, fmt.Sprintf("the archive is %s behind: %s", behind.Round(time.Minute), cmp.Or(a.Error, "it is still writing")))
+		}
+	case a.Running:
+		v.commands = append(v.commands, StopArchive{})
+	}
+}

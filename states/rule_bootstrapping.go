@@ -1,0 +1,201 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// bootstrap forms a new cluster. Every instance starts with the member list of the claim, whatever it observes itself,
+// so that all derive the same cluster ID. etcd's own quorum does the rest.
+func (t *turn) bootstrap() verdict {
+	pace := paceAfter(t.Now.Sub(t.entered))
+	needs := Needs{Group: pace, Zone: pace, Peers: fast, Cluster: fast}
+	clusters := t.runningClusters()
+	switch {
+	case t.Process.Running == Yes:
+		return t.bootstrapRunning()
+	case t.Archive.Restoring != "":
+		v := verdict{why: "restoring the cluster: " + t.Archive.Restoring, needs: needs}
+		t.reportRestore(&v)
+		return v
+	case t.Disk.State == DiskMember:
+		return move(FoundData, "cluster formation has already started: continuing with the existing data")
+	case t.Disk.State != DiskEmpty:
+		return move(StartOver, "the data directory is no longer empty")
+	case len(clusters) > 1 || len(clusters) == 1 && !t.startsLate(clusters[0]):
+		return move(StartOver, "a cluster is running")
+	}
+
+	record, why, commands := t.claimToFollow()
+	if record == nil {
+		if len(commands) == 0 {
+			return move(StartOver, why)
+		}
+		return verdict{why: why, commands: commands, needs: needs}
+	}
+	if record.restores() {
+		return t.restoreData(needs)
+	}
+	v := verdict{why: fmt.Sprintf("forming the cluster with the %d members of the claim", len(record.Members)), needs: needs}
+	minor := cmp.Or(record.Minor, t.Wanted)
+	switch {
+	case len(record.Members) > 1 && !t.Process.Started.IsZero() && t.mayHaveVoted() && t.Disk.Name == "":
+		// This member may have voted. The other instances can form the cluster without it, and then it joins. If the
+		// record beside the data still exists, the empty directory is no loss: the server ended before it had a log,
+		// and so before it could vote.
+		v.why = "the data of the first start is lost: joining once the other members have formed the cluster"
+		v.report(DataLost, v.why)
+	case !t.isInstalled(minor):
+		v.why = fmt.Sprintf("cannot form the cluster: no etcd %s server is installed", minor)
+		v.report(EtcdNotInstalled, v.why)
+	case t.startDue():
+		v.commands = []Command{StartEtcd{
+			Minor: minor, Name: t.Self.ID, Address: t.Self.Address,
+			State: ClusterNew, Token: record.Token, Cluster: record.Members, Encryption: t.newEncryption(minor),
+		}}
+	}
+	return v
+}
+
+// bootstrapRunning waits until the server serves, which needs a majority of the instances in the claim. AWS facts do
+// not matter for that. A server that does not answer has member ID 0, which no member has.
+func (t *turn) bootstrapRunning() verdict {
+	if t.Cluster.Known == Yes {
+		if m, ok := t.Cluster.Member(t.Local().MemberID); ok && m.Started() {
+			return move(Serving, "the cluster is serving")
+		}
+	}
+	v := verdict{why: "waiting for a majority of the new members", needs: Needs{Cluster: fast, Group: slow}}
+	if t.claimFailed() {
+		v.report(BootstrapStuck, tooFewLeft+": terminate this instance as well, so that the group can start over")
+	}
+	return v
+}
+
+// claimToFollow returns the record to start with, or the command that creates one, or neither. The string is the
+// reason.
+func (t *turn) claimToFollow() (*ClaimRecord, string, []Command) {
+	c := &t.Claim
+	if c.Store == ClaimNowhere {
+		why, whole := t.groupComplete()
+		if !whole {
+			return nil, why, nil
+		}
+		r := t.newClaim()
+		r.Token = t.Name // every instance must derive the same token without any communication
+		return &r, why, nil
+	}
+	if t.inPendingClaim() {
+		return &c.Record, "", nil
+	}
+	why, due := t.bootstrapDue()
+	switch {
+	case !due:
+		return nil, why, nil
+	case c.Exists == Yes:
+		return nil, why, []Command{UpdateClaim{Old: c.Record, New: t.claimAfterLoss()}}
+	default:
+		return nil, why, []Command{CreateClaim{Record: t.newClaim()}}
+	}
+}
+
+// newClaim returns a claim with the running instances of the group, and a token that no other bootstrap has. etcd
+// derives the cluster ID from list and token, so members of an earlier cluster on the same addresses are never taken
+// for members of this one.
+//
+// A group can have one instance more than it wants, because it launches a replacement first. Then one of them joins
+// later: the group may wait for this cluster before it terminates the old instance.
+func (t *turn) newClaim() ClaimRecord {
+	r := ClaimRecord{State: ClaimPending, Token: t.newToken(), Minor: t.Wanted}
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.InGroup && in.Up() {
+			r.Members = append(r.Members, ClaimMember{ID: in.ID, Address: in.Address})
+		}
+	}
+	for i := len(r.Members) - 1; i >= 0 && len(r.Members) > t.Group.Desired; i-- {
+		if r.Members[i].ID != t.Self.ID {
+			r.Members = slices.Delete(r.Members, i, i+1)
+		}
+	}
+	return r
+}
+
+// A restore replaces a cluster by a new one, which starts with the data of an archived cluster. The
+// claim of the new cluster lists one instance, which gets the data; the others join it. The claim
+// also lists the clusters that were replaced: their members stop, wherever they still run, and keep
+// their data aside.
+
+// claimAfterLoss returns the claim that replaces that of a cluster whose instances are all
+// terminated.
+func (t *turn) claimAfterLoss() ClaimRecord {
+	old, next := &t.Claim.Record, t.newClaim()
+	if t.neverFormed() {
+		return next
+	}
+	lost, from := old.Cluster(t.PeerTLS, t.PeerPort), old.Restore
+	from.Kept = false // the instance that had the data is terminated
+	if from.Cluster == 0 {
+		from.Cluster = lost
+	} else {
+		from.Lost = min(from.Lost+1, maxReplaced)
+	}
+	restored := old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, next.Token, from, lost)
+	if t.restoresAfterLoss() {
+		return restored
+	}
+	next.Replaced = restored.Replaced // its members may still have their data somewhere
+	return next
+}
+
+// restoreData gets the data of the claim onto this instance. The server then restarts on it like on
+// any other data.
+func (t *turn) restoreData(needs Needs) verdict {
+	r, a := &t.Claim.Record, &t.Archive
+	v := verdict{needs: needs, why: "restoring the cluster from the archive"}
+	if r.Restore.Kept {
+		v.why = "restoring the cluster from the data of this instance"
+	}
+	waits := t.silentPeer()
+	if server := t.replacedServer(); server != "" {
+		waits = "waiting for " + server + " to stop the server of the cluster that is being replaced"
+	}
+	switch {
+	case !a.Configured && !r.Restore.Kept:
+		v.why = "the cluster is to be restored from its archive, which this instance does not know: set --archive"
+		v.report(RestoreFailed, v.why)
+	case waits != "":
+		v.why = waits
+		if t.Now.Sub(t.entered) > restoreDelay {
+			v.report(RestoreFailed, waits+": start its daemon, or terminate it")
+		}
+	default:
+		if a.RestoreError != "" {
+			v.why += ": " + a.RestoreError
+		}
+		t.reportRestore(&v)
+		v.commands = []Command{RestoreData{
+			Clusters: r.sources(), Kept: r.Restore.Kept, Revision: r.Restore.Revision, Of: t.Name, Replaced: r.Replaced,
+			Minor: t.Wanted, Name: t.Self.ID, Address: t.Self.Address, Token: r.Token,
+		}}
+	}
+	return v
+}
+
+// restoreDelay is how long a restore waits for other instances before that is reported.
+const restoreDelay = 2 * time.Minute
+
+// reportRestore reports why the last attempt failed, also while the next one runs.
+func (t *turn) reportRestore(v *verdict) {
+	if t.Archive.RestoreError == "" {
+		return
+	}
+	text := "cannot restore the cluster: " + t.Archive.RestoreError
+	if t.Claim.Record.Restore.Kept {
+		text += "; " + onlyCopy
+	}
+	v.report(RestoreFailed, text)
+}
+
+const onlyCopy = "the data of the cluster is in kept/ of this instance: do not delete it, and do not terminate the instance"

@@ -1,0 +1,82 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// claimFence is how long a member that is not running waits for the claim to be read. Then it
+// starts without.
+const claimFence = 3 * time.Second
+
+// claimTimeout is how long an instance without data waits for the claim to be read before it joins a
+// running cluster: the claim may list this instance, or name another cluster than the server that
+// answers. But members must also be replaced in an outage of Route53 or S3.
+const claimTimeout = 30 * time.Second
+
+// discover finds out what this instance must do. It is the first state after every start of the daemon.
+func (t *turn) discover() verdict {
+	pace := paceAfter(t.Now.Sub(t.entered))
+	needs := Needs{Group: pace, Zone: pace, Peers: fast}
+	wait := func(why string) verdict { return verdict{why: why, needs: needs} }
+
+	// A restart depends only on local facts: an instance with data runs it, whatever AWS and the peers answer. Before the
+	// first start it reads the claim, if that is possible soon: the cluster of the data may have been replaced.
+	switch {
+	case t.Process.Running == Unknown || t.Disk.State == DiskUnknown:
+		return wait(cmp.Or(t.Disk.Error, "checking the etcd process and the data directory"))
+	case t.origin() != continues:
+		return t.discoverStray(t.origin())
+	case t.Process.Running == Yes:
+		return move(FoundData, "adopting the running etcd")
+	case t.Disk.State == DiskMember && t.Claim.Store != ClaimNowhere && t.Claim.Known != Yes && t.Now.Sub(t.entered) < claimFence:
+		return wait("found the data of a member: reading the bootstrap claim before it starts")
+	case t.Disk.State == DiskMember:
+		return move(FoundData, "found the data of a member: restarting it")
+	case t.Disk.State == DiskBroken && t.Disk.Joined:
+		return move(FoundData, "found the data of a voter that cannot be read")
+	case t.Disk.State == DiskBroken:
+		return verdict{needs: needs, why: "the data directory contains files but no member", commands: []Command{SetAsideData{Why: "no usable member: " + t.Disk.Error}}}
+	case t.Self.ID == "":
+		return wait("waiting for the instance ID from the metadata service")
+	}
+
+	if t.Group.Known == Yes && t.Polled.Before(t.entered) {
+		return wait("checking the peers")
+	}
+	clusters := t.runningClusters()
+	switch {
+	case len(clusters) > 1:
+		return verdict{needs: needs, why: "found two clusters in this group: joining neither", reports: []Report{{TwoClusters, splitBrain(clusters)}}}
+	case len(clusters) == 1 && t.Claim.Store != ClaimNowhere && t.Claim.Known != Yes && t.Now.Sub(t.entered) < claimTimeout:
+		return wait("found a running cluster: reading the bootstrap claim before joining it")
+	case len(clusters) == 1 && t.startsLate(clusters[0]):
+		return move(BootstrapDue, "listed in the claim of a cluster that is forming")
+	case len(clusters) == 1 && t.Claim.Record.Restore.Review:
+		return wait(reviewReason)
+	case len(clusters) == 1:
+		return move(FoundCluster, fmt.Sprintf("found running cluster %x", clusters[0].ClusterID))
+	}
+
+	why, due := t.bootstrapDue()
+	switch {
+	case due:
+		return move(BootstrapDue, why)
+	case t.totalLoss():
+		return verdict{why: why, needs: needs, reports: []Report{{AllLost, why}}}
+	case (t.Claim.Exists == Yes || t.lacksClaim()) && t.Now.Sub(t.entered) > reportAfter: // a cluster should exist
+		return verdict{why: why, needs: needs, reports: []Report{{BootstrapBlocked, why}}}
+	default:
+		return wait(why)
+	}
+}
+
+func splitBrain(clusters []*Peer) string {
+	parts := make([]string, len(clusters))
+	for i, p := range clusters {
+		parts[i] = fmt.Sprintf("%x (at %s)", p.ClusterID, p.InstanceID)
+	}
+	return "more than one cluster is running in this group: " + strings.Join(parts, ", ") + "; decide which one to keep and stop etcd on the others"
+}

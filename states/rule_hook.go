@@ -1,0 +1,137 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// abandonAfter is how long a launch that cannot succeed is kept before it is abandoned, because an operator may still
+// fix it.
+const abandonAfter = 15 * time.Minute
+
+// publishTimeout is how long a launch waits for its DNS records. Route53 may reject changes for
+// hours, and the group must not be blocked for that long.
+const publishTimeout = time.Hour
+
+// cannotServe returns why this instance cannot become a healthy voter, if the cause is on this instance, so that
+// another instance may succeed. It is empty in three cases: while the first majority may still form, because every
+// instance waits for the same one; while a cluster has no quorum; and while a learner receives its data, however long
+// that takes.
+func (t *turn) cannotServe() string {
+	switch {
+	case t.Disk.State == DiskUnknown && t.Disk.Error != "":
+		return t.Disk.Error
+	case t.claimFailed():
+		return tooFewLeft
+	case t.State == Discovering || t.State == Bootstrapping || t.Cluster.Known == No || t.Disk.Joined && t.Cluster.Known != Yes:
+		return ""
+	}
+	if p := &t.Process; p.Exits >= failedStarts && (p.Running != Yes || t.Now.Sub(p.Started) < startTimeout) {
+		return fmt.Sprintf("etcd ended %d times in a row: %s", p.Exits, p.Detail)
+	}
+	if clusters := t.runningClusters(); t.State == Joining && t.Disk.State == DiskEmpty && len(clusters) == 1 {
+		return t.notInstalled(clusters[0].ClusterVersion)
+	}
+	return ""
+}
+
+// handleHook keeps the instance in its hook for as long as that is useful. A launch is complete once the member is a
+// healthy voter. So tools that replace one instance after the other wait for the cluster without knowing of it.
+func (t *turn) handleHook(v *verdict) {
+	switch t.Group.Hook.Holds {
+	case NotHeld:
+	case Launching:
+		t.handleLaunch(v)
+	case Terminating:
+		t.handleTermination(v)
+	case Warming: // it joins when it leaves the pool, and the launching hook holds it again then
+		v.commands = append(v.commands, CompleteHook{Hook: Warming, Why: "the instance enters the warm pool"})
+	}
+}
+
+func (t *turn) handleLaunch(v *verdict) {
+	if t.State == Leaving {
+		return // the launch does not matter any more
+	}
+	atMost(&v.needs.Group, slow)
+	waiting, problem := t.launchWaits(), t.cannotServe()
+	if problem != "" {
+		v.hopeless = cmp.Or(t.hopeless, t.Now)
+	}
+	switch {
+	case waiting == "":
+		v.commands = append(v.commands, CompleteHook{Hook: Launching, Why: "the member is a healthy voter"})
+	case problem != "" && t.Now.Sub(v.hopeless) >= abandonAfter:
+		v.commands = append(v.commands, CompleteHook{Hook: Launching, Abandon: true, Why: problem})
+	default:
+		v.why += "; launch not complete: waiting " + waiting
+		// The leader publishes the records itself, and only with the group as it was after it had read the zone. If it read both again
+		// and again, that would never be so.
+		if t.DNS.Configured && t.Local().Serves() && t.State != LeadingHousekeeping {
+			atMost(&v.needs.Zone, paceAfter(t.Now.Sub(t.entered)))
+		}
+		v.needs.Wide = true
+		t.heartbeat(v)
+	}
+}
+
+// launchWaits returns what the launch waits for; empty if for nothing. It waits for its own upgrade if that is
+// possible. If the group has launched one instance more than it wants, the upgrade starts only after the old instance
+// is terminated.
+func (t *turn) launchWaits() string {
+	local := t.Local()
+	me, listed := t.Cluster.Member(local.MemberID)
+	n, _ := t.Cluster.Voters()
+	next, _ := t.nextUpgrade()
+	switch {
+	case t.Cluster.Known != Yes || !listed || me.Learner || !me.Started() || !local.Serves() || me.Health != Yes:
+		return "for the member to be a healthy voter"
+	case t.DNS.Configured && !t.published(t.Self.Address) && t.inTheWay(t.recordName(), "A") == nil && (t.DNS.Known != Yes || t.claimIsOurs()) && t.Now.Sub(t.Group.Hook.Since) < publishTimeout:
+		return "for DNS to list the member"
+	case t.holdsUpgradeLock():
+		return "for the upgrade to etcd " + t.Cluster.Upgrade.Lock.Goal()
+	case next.To.Known() && n == t.Group.Desired && t.Cluster.Upgrade.Halted.Owner == "" && t.Now.Sub(t.wantedSince()) < startTimeout:
+		return "for the upgrade to etcd " + next.Goal()
+	}
+	return ""
+}
+
+// handleTermination keeps the instance until its server has stopped, and so has left its cluster.
+func (t *turn) handleTermination(v *verdict) {
+	if t.Ending.Terminating != Yes {
+		return
+	}
+	if v.done && !t.Ending.hasTime(t.Now) {
+		return // the hook ends by itself without heartbeats
+	}
+	atMost(&v.needs.Group, slow)
+	switch {
+	case t.archivesLast():
+		t.heartbeat(v)
+	case t.hasOnlyCopy():
+		v.report(TerminationUnsafe, "this instance is being terminated, and has the only copy of the cluster's data, in kept/: copy it to another machine")
+		t.heartbeat(v)
+	case t.Process.Running == No && !t.mustRestart():
+		v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: v.why})
+		v.done = false
+	case t.endsWithGroup() && t.Now.Sub(t.Group.Hook.Since) < leaveTimeout:
+		t.heartbeat(v)
+	case t.endsWithGroup():
+		v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: "the desired capacity is 0"})
+	case t.quorumTerminated():
+		v.report(TerminationUnsafe, "this instance is being terminated, and the cluster has lost its quorum for good: copy the data directory to another machine, and restore from it")
+		t.heartbeat(v)
+	case t.isHealthyMember() || t.Now.Sub(t.Group.Hook.Since) < leaveTimeout:
+		t.heartbeat(v)
+	}
+}
+
+// heartbeat sends a heartbeat at once, because most of the timeout may have passed before this daemon was installed. It
+// repeats that after each third of the timeout, so that a lost call can be repeated in time.
+func (t *turn) heartbeat(v *verdict) {
+	h := &t.Group.Hook
+	if t.Now.Sub(h.Beat) >= h.Timeout/3 {
+		v.commands = append(v.commands, HookHeartbeat{Hook: h.Holds})
+	}
+}

@@ -1,0 +1,337 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// housekeep is the state of the leader: it removes members whose instances were terminated, updates the claim and DNS,
+// and reports what it cannot fix.
+func (t *turn) housekeep() verdict {
+	local := t.Local()
+	switch {
+	case t.Process.Running != Yes:
+		return move(LostLeadership, "etcd has stopped")
+	case local.Leader != local.MemberID || local.Protected: // both are 0 while it does not answer
+		return move(LostLeadership, "etcd is no longer the leader")
+	case t.holdsUpgradeLock():
+		return move(UpgradeDue, "this member holds the upgrade lock")
+	}
+	v := verdict{needs: Needs{Group: restGroup, Zone: restZone, Cluster: restMembers, Wide: true}, commands: t.finishJoin()}
+	if local.Answers != Yes || t.Cluster.Known != Yes {
+		v.why, v.needs.Cluster = "leader: no quorum", fast
+		return v
+	}
+	if t.Cluster.Asked.Before(t.entered) || t.Now.Sub(t.Cluster.Asked) > staleMembers {
+		v.why, v.needs.Cluster = "leader: checking member health", fast
+		return v
+	}
+	if t.seeksKnown() {
+		v.why = "leader: looking for the other voters that this member knew"
+		return v
+	}
+	t.reportMembers(&v)
+	t.reportSlowDisks(&v)
+	if t.paused(&v) || t.movesLeaderOnWarning(&v) || t.leavesSlowDisk(&v) {
+		return v
+	}
+	publishing := t.publish(&v)
+	removing := t.removeTerminated(&v)
+	v.why = "leader: " + cmp.Or(removing, t.unhealthyReason(), publishing, healthyReason) // the first that is not empty
+	t.replaceUnhealthy(&v)
+	t.planUpgrade(&v)
+	return v
+}
+
+// publish updates the claim and DNS, and returns what remains to be done.
+func (t *turn) publish(v *verdict) string {
+	const reading = "reading what is published" // another leader may have changed what was read before
+	if t.Claim.Store != ClaimNowhere && (t.Claim.Known != Yes || t.Claim.At.Before(t.entered)) {
+		v.needs.Zone = fast
+		return reading
+	}
+	if t.claimIsOurs() && t.Claim.Record.Restore.Review {
+		v.needs.Zone = slow
+		if t.Now.Sub(t.entered) > reviewDelay { // the operator may have lost his connection, and the cluster has one member
+			v.report(RestoreFailed, reviewReason)
+		}
+		return reviewReason
+	}
+	t.updateClaim(v)
+	t.recordHistory(v)
+	if t.DNS.Configured && t.DNS.At.Before(t.entered) {
+		v.needs.Zone = fast
+		return reading
+	}
+	if t.updateDNS(v) {
+		return "updating DNS"
+	}
+	return ""
+}
+
+// paused reports whether housekeeping is paused, because a member is upgrading: only one change at a time. The leader
+// releases the lock of an owner that is provably terminated, or given up by its group without a healthy member. Otherwise
+// only the owner or an operator releases it.
+func (t *turn) paused(v *verdict) bool {
+	u := &t.Cluster.Upgrade
+	owner := u.Lock.Owner
+	gone := t.Group.gone(owner)
+	if gone != "" && t.Group.Terminated(owner) != Yes && t.mayServe(owner) {
+		gone = ""
+	}
+	switch {
+	case u.Known != Yes:
+		v.why = "leader: waiting for the upgrade lock to be read"
+	case owner == "" && u.Halted.Owner != t.Self.ID && t.Group.Terminated(u.Halted.Owner) == Yes:
+		v.commands = append(v.commands, ReleaseUpgradeLock{Lock: u.Halted, Halted: true, Why: "instance terminated"})
+		return false
+	case owner == "":
+		return false
+	case gone != "":
+		v.why = fmt.Sprintf("leader: releasing the upgrade lock of %s: %s", owner, gone)
+		v.commands = append(v.commands, ReleaseUpgradeLock{Lock: u.Lock, Why: gone})
+	case u.Lock.Change() == NoChange: // somebody has written the key, or a newer daemon whose record this one cannot read
+		v.why = "leader: housekeeping paused while the upgrade lock has a value that this daemon cannot read"
+		if t.Now.Sub(u.Since) > reportAfter {
+			v.report(UpgradeLockHeld, fmt.Sprintf("the upgrade lock has the value %q, which is no record of this daemon: no instance joins, and no member is removed or published. "+
+				"Unless a newer daemon is upgrading its member, run: etcd-appliance unlock", u.Lock.Why))
+		}
+	default:
+		v.why = fmt.Sprintf("leader: housekeeping paused while %s %s", owner, u.Lock.Work())
+		if since := t.Now.Sub(u.Since); since > startTimeout {
+			v.report(UpgradeLockHeld, fmt.Sprintf("%s has held the upgrade lock for %s: no member is removed or published until it is released", owner, since.Round(time.Minute)))
+		}
+	}
+	v.needs.Cluster, v.needs.Group = restCluster, min(v.needs.Group, slow)
+	if t.Now.Sub(u.Since) < newLockPeriod {
+		v.needs.Cluster = fast
+	}
+	return true
+}
+
+// reportMembers reports the problems of the members, and sets the polling intervals accordingly.
+func (t *turn) reportMembers(v *verdict) {
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		if in, known := t.Group.Instance(m.Name); known && in.Stranger && in.State == InstanceRunning {
+			v.report(MemberUnknown, in.ID+" is a member, and in another auto-scaling group: does that group have the same --cluster-name by mistake?")
+		}
+		if m.Health == Yes && !m.Learner {
+			continue
+		}
+		v.needs.Cluster = fast
+		since := t.Now.Sub(m.Unhealthy)
+		if m.Unhealthy.IsZero() {
+			since = 0 // not checked, or a healthy learner
+		}
+		v.needs.Group = min(v.needs.Group, paceAfter(since))
+		if m.Health != No || m.Ours() && t.Group.Terminated(m.Key()) == Yes {
+			continue
+		}
+		switch in, _ := t.Group.Instance(m.Key()); {
+		case since < drainGrace:
+		case t.Cluster.twin(m) != nil:
+			v.report(MemberUnknown, fmt.Sprintf("member %x was added by hand with the address of %s, and has never started: do not terminate that instance", m.ID, t.Cluster.twin(m).Key()))
+		case m.Learner && in.State == InstanceRunning: // it may be receiving gigabytes, and its own daemon reports failures
+			if since >= startTimeout {
+				v.report(JoinSlow, fmt.Sprintf("%s has been joining for more than %s: no other instance can join meanwhile", m.Key(), startTimeout))
+			}
+		case in.State == InstanceRunning && in.Left.IsZero():
+			v.report(MemberUnhealthy, fmt.Sprintf("member %x (%s) is unhealthy while its instance runs", m.ID, m.Key()))
+		case !m.Ours():
+			v.report(MemberUnknown, fmt.Sprintf("member %x (%s at %s) is unhealthy, and AWS does not know that name: remove it if its machine no longer exists", m.ID, m.Name, m.Address))
+		}
+	}
+	t.reportAlarm(v)
+	t.reportDatabase(v)
+	v.reports = append(v.reports, t.Group.Lacks...)
+	if t.Group.Known != Yes {
+		v.needs.Group = medium
+	}
+	if len(t.Group.Silent) > 0 && t.Now.Sub(t.Group.At) > 2*restGroup {
+		v.report(RegionUnreachable, fmt.Sprintf("AWS does not answer in %s: upgrades are paused, and members missing from AWS responses are kept", strings.Join(t.Group.Silent, ", ")))
+	}
+	if n, _ := t.Cluster.Voters(); t.Group.Known == Yes && n != t.Group.Desired {
+		v.needs.Cluster = fast
+	}
+}
+
+// reportAlarm reports an alarm and its remedy once for the cluster, because every member reports it.
+func (t *turn) reportAlarm(v *verdict) {
+	i := slices.IndexFunc(t.Cluster.Members, func(m Member) bool { return m.Alarm != "" })
+	if i < 0 {
+		return
+	}
+	switch alarm := t.Cluster.Members[i].Alarm; alarm {
+	case noSpace: // see reportDatabase
+	case corrupt: // see clearCorrupt
+	default:
+		v.report(EtcdAlarm, "etcd has raised the alarm "+alarm)
+	}
+}
+
+// replaceUnhealthy asks the group to replace the instance of a member that has been unhealthy for
+// long, with a problem that its own daemon cannot fix, such as a failing disk. It replaces one
+// instance at a time, only if all other members are healthy, and only if the cluster is not larger
+// than desired. A smaller cluster is permitted, because no instance can join while a member is
+// unhealthy. A member that is only slow is kept: sending its data to a new one adds load.
+func (t *turn) replaceUnhealthy(v *verdict) {
+	n, healthy := t.Cluster.Voters()
+	if t.ReplaceUnhealthyAfter == 0 || len(t.Cluster.Members) != n || t.Group.Known != Yes || t.Now.Sub(t.Group.At) > staleGroup || n > t.Group.Desired || n != healthy+1 || !t.Cluster.Votes().Quorum() {
+		return
+	}
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		in, _ := t.Group.Instance(m.Key())
+		since := t.Now.Sub(m.Unhealthy)
+		if m.Health != No || m.Learner || !in.InGroup || in.State != InstanceRunning || since < t.ReplaceUnhealthyAfter || t.followsSlowly(m) || t.Cluster.twin(m) != nil {
+			continue
+		}
+		v.commands = append(v.commands, ReplaceInstance{ID: in.ID, Why: fmt.Sprintf("the member has been unhealthy for %s", since.Round(time.Minute))})
+	}
+}
+
+// formGrace is how long the claim of a new cluster stays open for members that have not started
+// yet. After that they join like any other instance.
+const formGrace = time.Minute
+
+// updateClaim closes the claim of a cluster that has formed, and keeps its lists up to date. The list of voters later
+// distinguishes a total loss from missing answers, and the members of replaced clusters stop when they read the other
+// one. The claim was read since this member became the leader.
+func (t *turn) updateClaim(v *verdict) {
+	c := &t.Claim
+	if c.Store == ClaimNowhere {
+		return
+	}
+	ours := t.claimIsOurs()
+	want := ClaimRecord{State: ClaimFormed, Token: t.Name, ClusterID: t.Cluster.ID, Members: t.voterList(), Replaced: last(t.replacedClusters(), maxReplaced)}
+	if ours {
+		want.Token = c.Record.Token
+	}
+	if ours && t.Archive.Configured && t.Archive.Complete.IsZero() { // after a total loss now, the cluster begins once more with the same data
+		want.Restore = c.Record.Restore
+		want.Restore.Kept = false
+	}
+	switch {
+	case len(want.Members) == 0: // a list without the leader itself is an invalid answer
+	case c.Exists == No:
+		v.commands = append(v.commands, CreateClaim{Record: want})
+		v.needs.Zone = medium
+	case !ours && !t.claimIsOutdated():
+		v.report(ClaimConflict, cmp.Or(c.Foreign, fmt.Sprintf("the bootstrap claim belongs to cluster %x: another cluster has this name", c.Record.Cluster(t.PeerTLS, t.PeerPort)))+"; DNS is not updated")
+	case ours && c.Record.State == ClaimPending && !t.allStarted() && t.Now.Sub(t.entered) < formGrace:
+		v.needs.Zone = slow
+	case !c.Record.Equal(&want):
+		v.commands = append(v.commands, UpdateClaim{Old: c.Record, New: want})
+		v.needs.Zone = medium
+	}
+}
+
+func (t *turn) allStarted() bool {
+	return !slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return !m.Started() })
+}
+
+func (t *turn) voterList() []ClaimMember {
+	list := make([]ClaimMember, 0, len(t.Cluster.Members))
+	for i := range t.Cluster.Members {
+		if m := &t.Cluster.Members[i]; !m.Learner && m.Started() {
+			list = append(list, ClaimMember{ID: m.Key(), Address: m.Address})
+		}
+	}
+	sortByID(list)
+	return list
+}
+
+// reviewDelay is how long that lasts before it is reported.
+const reviewDelay = 10 * time.Minute
+
+// recordHistory adds this cluster to its history.
+func (t *turn) recordHistory(v *verdict) {
+	h := &t.Cluster.History
+	writable := t.Local().Revision > 0 && t.Local().Alarm == "" // 2.3 has no v3 keys, and reports no revision
+	if writable && t.claimIsOurs() && !h.EndsWith(t.Cluster.ID) {
+		v.commands = append(v.commands, RecordHistory{History{last(append(t.replacedClusters(), t.Cluster.ID), maxHistory), h.Revision, t.Name}})
+	}
+}
+
+// reportDatabase reports a database that will be full, or is.
+func (t *turn) reportDatabase(v *verdict) {
+	most := int64(0)
+	for i := range t.Cluster.Members {
+		most = max(most, t.Cluster.Members[i].Database.used())
+	}
+	full := slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Alarm == noSpace })
+	switch {
+	case full && most >= quotaShort:
+		v.report(DatabaseFull, fmt.Sprintf("the database is full (alarm NOSPACE): clients cannot write; the data takes %d %% of the quota: delete keys, or raise the quota", most))
+	case full:
+		v.report(DatabaseFull, "the database is full (alarm NOSPACE): clients cannot write until every member has defragmented it")
+	case most >= quotaReported:
+		v.report(DatabaseNearlyFull, fmt.Sprintf("the data takes %d %% of the database's quota: delete keys, or raise the quota; at 100 %% clients cannot write", most))
+	}
+}
+
+// movesLeaderOnWarning moves the leadership away from an instance that AWS will stop or terminate,
+// so that this causes no election. The target is a healthy voter whose instance stays in the group,
+// as far as known. It is tried once for each announcement, for two reasons: the next leader may
+// have an announcement too, and move the leadership back, and the cluster accepts no writes during
+// an attempt that fails.
+func (t *turn) movesLeaderOnWarning(v *verdict) bool {
+	e := &t.Ending
+	if e.Warned == "" || e.Warned == e.Yielded || !t.Process.Minor.MovesLeader() {
+		return false
+	}
+	to := t.successor(t.Local().MemberID)
+	if to == nil || !t.staysInGroup(to) {
+		return false
+	}
+	v.why = fmt.Sprintf("leader: AWS will stop or terminate this instance: moving leadership to %s", to.Key())
+	v.commands = append(v.commands, MoveLeader{To: to.ID, At: e.Warned})
+	return true
+}
+
+// leavesSlowDisk moves the leadership away from a slow disk. Every change waits for the disk of the
+// leader, because etcd handles the answers of the others in the same loop
+// (server/etcdserver/raft.go). A follower with a slow disk delays nothing while the others are a
+// quorum.
+func (t *turn) leavesSlowDisk(v *verdict) bool {
+	own := t.SpeedOf(t.Local().MemberID)
+	if own.Fastest < SlowWrite || t.Now.Sub(t.entered) < leadsFor || t.Now.Sub(t.Upkeep.YieldedAt) < yieldPause || !t.Process.Minor.MovesLeader() {
+		return false
+	}
+	var best *Member
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		other := t.SpeedOf(m.ID)
+		fast := other.Slowest != 0 && muchSlower*other.Slowest <= own.Fastest
+		if fast && !m.Learner && m.Health == Yes && t.staysInGroup(m) && (best == nil || m.Applied > best.Applied) {
+			best = m
+		}
+	}
+	if best == nil {
+		return false
+	}
+	v.why = "leader: the disk of this instance is slow: moving leadership to " + best.Key()
+	v.commands = append(v.commands, MoveLeader{To: best.ID})
+	return true
+}
+
+// reportSlowDisks reports disks that are slow for minutes, compared with the fastest one. The text
+// has no figures, because they change all the time.
+func (t *turn) reportSlowDisks(v *verdict) {
+	var fastest time.Duration
+	for _, s := range t.Speeds {
+		if s.Write != 0 && (fastest == 0 || s.Write < fastest) {
+			fastest = s.Write
+		}
+	}
+	for _, s := range t.Speeds {
+		m, ok := t.Cluster.Member(s.Member)
+		if ok && s.Over >= reportAfter && s.Write >= SlowWrite && s.Write >= muchSlower*fastest {
+			v.report(DiskSlow, fmt.Sprintf("the disk of %s is much slower than that of another member", m.Key()))
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package states
+
+import "slices"
+
+// newPeerPace is how often a daemon that maintains ingress rules looks for new instances. The leader queries the group
+// more often only while a member is unhealthy, and it may be in another region.
+const newPeerPace = restGroup / 2
+
+// updateIngress allows the instances of the cluster that the security group of this region must know by address, from
+// before they join until after they are removed. Each daemon maintains the rules of its own region, because the rules
+// must exist before an instance of another region can connect.
+func (t *turn) updateIngress(v *verdict) {
+	if !t.Ingress.Configured || v.done {
+		return
+	}
+	atMost(&v.needs.Group, newPeerPace)
+	if n, _ := t.Cluster.Voters(); n != t.Group.Desired {
+		atMost(&v.needs.Group, slow)
+	}
+	atMost(&v.needs.Ingress, restGroup)
+	if t.Group.Known != Yes || t.Ingress.Known != Yes {
+		atMost(&v.needs.Ingress, medium)
+		return
+	}
+	peers := t.peersByAddress()
+	if obsolete := t.obsoletePeers(peers); len(obsolete) > 0 { // revoked first, because a security group that is full accepts no other rule
+		v.commands = append(v.commands, RevokePeers{obsolete})
+	}
+	if missing := slices.DeleteFunc(slices.Clone(peers), t.Ingress.allows); len(missing) > 0 {
+		v.commands = append(v.commands, AuthorizePeers{missing})
+	}
+}
+
+// peersByAddress returns the addresses that must be allowed, sorted.
+func (t *turn) peersByAddress() []string {
+	var peers []string
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.InGroup && in.Up() && (in.OtherRegion || t.Public) {
+			peers = append(peers, in.Address)
+		}
+	}
+	slices.Sort(peers)
+	return peers
+}
+
+// obsoletePeers returns the allowed addresses that are no longer in use: AWS has proven that no instance has them, and
+// a fresh member list does not contain them.
+func (t *turn) obsoletePeers(peers []string) []string {
+	if t.Cluster.Known != Yes || t.Now.Sub(t.Cluster.At) > staleMembers {
+		return nil
+	}
+	var obsolete []string
+	for _, address := range t.Ingress.Own() {
+		member := slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Address == address })
+		if !member && !slices.Contains(peers, address) && t.Group.Terminated(address) == Yes {
+			obsolete = append(obsolete, address)
+		}
+	}
+	return obsolete
+}

@@ -1,0 +1,143 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// leave stops a daemon. The membership changes only if the instance is provably being terminated: a stopped daemon
+// comes back with its data, and a cluster whose members left at every stop would shrink at every reboot.
+func (t *turn) leave() verdict {
+	p := &t.Process
+	switch {
+	case p.Running == Unknown:
+		return verdict{why: "checking the etcd process"}
+	case p.Running == No && t.mustRestart():
+		return t.restart()
+	case p.Running == No:
+		return t.stopped()
+	case p.Stopping:
+		return verdict{why: "waiting for etcd to stop"}
+	}
+	if t.holdsUpgradeLock() && !t.newServerUnproven() && t.Cluster.Known == Yes && t.Ending.hasTime(t.Now) {
+		return verdict{
+			why: "releasing the upgrade lock before leaving", needs: Needs{Cluster: fast, Wide: true},
+			commands: t.releaseUpgradeLock("the daemon or its instance is stopping"),
+		}
+	}
+	if t.Ending.Terminating == Yes && !t.endsWithGroup() && t.forked.IsZero() { // the others cannot serve beside a member that was forced
+		if v, busy := t.handOver(); busy {
+			return v
+		}
+	}
+	if t.terminationUnclear() {
+		return verdict{why: "checking whether the instance is being terminated before stopping etcd"}
+	}
+	if t.Archive.Running && t.Ending.hasTime(t.Now) {
+		return verdict{why: "archiving the last changes before etcd stops", commands: []Command{StopArchive{}}}
+	}
+	why := "stopping etcd, keeping its membership"
+	if t.Ending.Terminating == Yes {
+		why = "instance is being terminated: stopping etcd"
+	}
+	return verdict{why: why, commands: []Command{StopEtcd{Why: cmp.Or(t.Ending.Reason, "the daemon was asked to stop")}}}
+}
+
+// stopped is the end of a daemon whose server has stopped.
+func (t *turn) stopped() verdict {
+	v := verdict{why: "etcd has stopped", done: t.Ending.Shutdown == Yes}
+	if !t.hasUnarchivedWrites() {
+		return v
+	}
+	if t.Archive.Error != "" && !t.Archive.Started.Before(t.Process.Exited) { // an earlier writer lost its server
+		v.report(ArchiveBehind, "the last changes before etcd stopped are not archived: "+t.Archive.Error)
+	}
+	if !t.archivesLast() {
+		v.why = "etcd has stopped, and its last changes are not archived"
+		return v
+	}
+	v.why, v.done = "etcd has stopped: archiving its last changes", false
+	if !t.Archive.Running {
+		v.commands = []Command{FinishArchive{}}
+	}
+	return v
+}
+
+// newServerUnproven reports whether the new server of an upgrade was started and has not answered yet. The daemon then
+// keeps the lock for its successor, which could not roll back to the old server without the lock. If the instance is
+// terminated, the leader releases the lock.
+func (t *turn) newServerUnproven() bool {
+	lock := &t.Cluster.Upgrade.Lock
+	return t.Process.Minor == lock.To && lock.From != lock.To && t.Local().Answers != Yes
+}
+
+// handOver moves the leadership away and removes this member, if the others have a quorum without it. If they do not,
+// it keeps serving until the instance is terminated or the daemon is asked to stop, because stopping earlier has no
+// benefit.
+func (t *turn) handOver() (verdict, bool) {
+	v := verdict{needs: Needs{Group: medium, Cluster: fast, Wide: true}}
+	local := t.Local()
+	me, listed := t.Cluster.Member(local.MemberID)
+	next := t.successor(local.MemberID)
+	leads := local.Leader == local.MemberID && next != nil && t.Process.Minor.MovesLeader()
+	switch {
+	case local.Answers != Yes || t.Cluster.Known != Yes:
+		v.why = "instance is being terminated, but the cluster does not answer: keeping etcd running"
+	case !listed:
+		return v, false // it has left
+	case t.Cluster.Asked.Before(t.entered):
+		v.why = "instance is being terminated: checking the other members"
+	case leads && t.staysInGroup(next):
+		// The leadership also moves if this member cannot leave yet: only the leader removes terminated members, and
+		// without that the others may never have a quorum.
+		return t.moveLeadership(v, next), true
+	case !me.Learner && !t.Cluster.Votes().Removed(me.Health == Yes).Quorum():
+		v.why = "instance is being terminated, but the other members have no quorum without it: keeping etcd running"
+		v.report(TerminationUnsafe, v.why)
+		if u := &t.Cluster.Upgrade; local.Leader == me.ID && u.Known == Yes && u.Lock.Owner == "" {
+			// Only the leader removes members, and no instance can join before the terminated ones are removed.
+			if removing := t.removeTerminated(&v); removing != "" {
+				v.why = "leader: " + removing
+			}
+		}
+	case !me.Learner && t.withdrawFromDNS(&v):
+		return v, true
+	case leads:
+		// The next leader is leaving too. If it got the leadership earlier, it would give it back meanwhile, again and again.
+		return t.moveLeadership(v, next), true
+	default:
+		v.why = "instance is being terminated: removing its member"
+		v.commands = []Command{RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated"}}
+		return v, true
+	}
+	return v, t.Ending.Shutdown != Yes
+}
+
+func (t *turn) moveLeadership(v verdict, next *Member) verdict {
+	v.why = fmt.Sprintf("instance is being terminated: moving leadership to %s", next.Key())
+	v.commands = []Command{MoveLeader{To: next.ID}}
+	return v
+}
+
+// withdrawFromDNS removes a leaving member from DNS, and keeps it serving until the cached answers of clients have
+// expired. It does so only if a lifecycle hook provides the time, and not for long if Route53 rejects the change.
+func (t *turn) withdrawFromDNS(v *verdict) bool {
+	leavingFor := t.Now.Sub(t.entered)
+	if t.Group.Hook.Holds != Terminating || !t.DNS.Configured || t.Ending.Shutdown == Yes || leavingFor >= t.TTL+time.Minute {
+		return false
+	}
+	v.needs.Zone = medium
+	switch {
+	case t.DNS.At.Before(t.entered):
+		v.why, v.needs.Zone = "instance is being terminated: reading DNS, to withdraw its address", fast
+		return true
+	case !t.claimIsOurs():
+		return false
+	case t.published(t.Self.Address):
+		v.why = "instance is being terminated: withdrawing its address from DNS"
+		return t.updateDNS(v)
+	}
+	v.why = fmt.Sprintf("instance is being terminated: serving until DNS answers of the last %s have expired", t.TTL)
+	return leavingFor < t.TTL
+}

@@ -1,0 +1,72 @@
+package states
+
+import (
+	"slices"
+	"time"
+)
+
+// defragmentTimeout is how long a member that does not answer may be defragmenting its database.
+const defragmentTimeout = time.Minute
+
+// defragmentPause is the time after which a server is asked again. A large database takes longer than the first request
+// may, and some versions report the old size meanwhile. By then the daemon has noticed that they answer no reads.
+const defragmentPause = 10 * time.Second
+
+// disarmPause is the time after which the alarm is disarmed again, if etcd has raised it again at once.
+const disarmPause = 2 * time.Second
+
+// countPause is how long the leader waits after a compaction, so that etcd can delete what was compacted.
+const countPause = time.Second
+
+// clearNoSpace ends the alarm NOSPACE: after the leader has compacted, each member defragments its database, and the
+// leader disarms the alarm.
+//
+// Under the alarm etcd grants no lock, because it writes no keys and no leases. None is needed: a server that defragments
+// applies nothing and answers no reads, but it still votes and writes its log, so no number of them costs the quorum or
+// data (server/etcdserver/raft.go applies in another goroutine). The followers do it at the same time, because clients
+// cannot write before the last one is done. The leader waits for them, and answers reads meanwhile. Then it moves the
+// leadership and follows: up to 3.5.22 and 3.6.4, a snapshot that a leader sends to a member while it defragments can
+// damage that member's data (etcd issue 20650).
+//
+// A learner cannot defragment. If it raises the alarm again, that ends when it is a voter.
+func (t *turn) clearNoSpace(v *verdict) {
+	local := t.Local()
+	leads := t.State == LeadingHousekeeping
+	if local.Alarm != noSpace || !local.Serves() || t.Cluster.Known != Yes {
+		return
+	}
+	u, d, pause := &t.Upkeep, &local.Database, defragmentPause
+	if d.InUse == 0 && local.Defragmented.Before(u.DefragmentedAt) { // a server before 3.4 does not report that, and all of the file was in use
+		pause = compactPause
+	}
+	switch {
+	case leads && u.CompactedAt.After(u.DisarmedAt) && t.Now.Sub(u.CompactedAt) >= countPause:
+		// etcd counts the space that its last write has freed only with the next one (seen with 3.7.4, for as long as
+		// no client wrote). To disarm the alarm is a write. If a database is still full, its next client raises it again.
+		v.commands = append(v.commands, Disarm{Alarm: noSpace})
+	case leads && (t.Cluster.Asked.Before(t.entered) || t.followersWork()):
+	case slices.ContainsFunc(v.commands, func(c Command) bool { _, moves := c.(MoveLeader); return moves }): // because of a warning
+	case d.spent() && (d.used() < quotaShort || d.InUse == 0):
+		if next := t.successor(local.MemberID); leads && next != nil && t.Process.Minor.MovesLeader() {
+			v.commands = append(v.commands, MoveLeader{To: next.ID})
+		} else if t.Now.Sub(u.DefragmentedAt) >= pause {
+			v.commands = append(v.commands, Defragment{})
+		}
+	case leads && !d.spent() && t.Now.Sub(u.DisarmedAt) >= disarmPause:
+		v.commands = append(v.commands, Disarm{Alarm: noSpace})
+	}
+}
+
+// followersWork reports whether another voter is to defragment its database, or may be doing it.
+func (t *turn) followersWork() bool {
+	return slices.ContainsFunc(t.Cluster.Members, func(m Member) bool {
+		switch {
+		case m.ID == t.Local().MemberID || m.Learner || !m.Started():
+			return false
+		case m.Health == Yes:
+			return m.Database.spent()
+		default:
+			return t.Now.Sub(m.Unhealthy) < defragmentTimeout
+		}
+	})
+}

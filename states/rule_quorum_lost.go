@@ -1,0 +1,122 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// recoverCluster replaces a cluster whose quorum cannot return, once that has been so for
+// [Config.RecoverAfter].
+func (t *turn) recoverCluster(v *verdict) {
+	if t.RecoverAfter == 0 || t.Cluster.Known != No || t.Claim.Store == ClaimNowhere {
+		return
+	}
+	atMost(&v.needs.Group, slow)
+	if !t.quorumTerminated() {
+		return
+	}
+	v.lost = cmp.Or(t.lost, t.Now)
+	atMost(&v.needs.Peers, medium)
+	v.why = "too many members are terminated for a quorum: "
+	why := t.recoveryWaits()
+	switch {
+	case why != "":
+		v.why += "not replacing the cluster: " + why
+	case t.Now.Sub(v.lost) < t.RecoverAfter:
+		v.why += fmt.Sprintf("waiting %s before this instance replaces the cluster", t.RecoverAfter)
+	default:
+		v.why += "replacing the cluster, with the data of this instance"
+		v.commands = append(v.commands, t.replaceCluster())
+	}
+}
+
+// recoveryWaits returns why this instance must not replace the cluster now; empty if it may. Every
+// member that a server or the claim lists must be provably terminated or answer, and so must every
+// running instance of the group: another one may have later changes.
+func (t *turn) recoveryWaits() string {
+	c, g := &t.Claim, &t.Group
+	switch {
+	case c.Known != Yes:
+		return "waiting for the bootstrap claim to be read"
+	case c.Exists != Yes || !c.Record.isOf(t.Disk.Cluster, t.PeerPort):
+		return "the bootstrap claim is not that of this cluster"
+	case len(g.Silent) > 0 || t.Now.Sub(g.At) > staleGroup:
+		return "waiting for current data of the auto-scaling group"
+	case t.silentPeer() != "":
+		return t.silentPeer()
+	}
+	left, silent := 0, ""
+	for i := range t.Cluster.Remaining {
+		m := &t.Cluster.Remaining[i]
+		if m.Learner && !m.Started() || g.Terminated(m.Key()) == Yes { // a learner that was only added has no data
+			continue
+		}
+		left++
+		if m.Applied == 0 {
+			silent = m.Key()
+		}
+	}
+	for _, m := range c.Record.Members {
+		if g.Terminated(m.ID) != Yes && !slices.ContainsFunc(t.Cluster.Remaining, func(r Member) bool { return r.Key() == m.ID }) {
+			return m.ID + " is listed only in the claim, and may have later changes"
+		}
+	}
+	switch newest := t.Cluster.newest(); {
+	case left == 1 && silent == t.Self.ID: // its server was started without a quorum, and no other has more
+	case silent != "":
+		return silent + " does not answer, and may have later changes"
+	case newest == nil || newest.Key() != t.Self.ID:
+		return "waiting for the instance with the newest data to do it"
+	case left > 1 && t.Process.Minor.Known() && t.Process.Minor.Less(comparesFrom):
+		return "etcd " + t.Process.Minor.String() + " cannot compare the data of its members"
+	}
+	return ""
+}
+
+// replaceCluster returns the change of the claim with which the other members learn that their
+// cluster was replaced. The claim can be changed only once from the same content, so only one
+// daemon succeeds.
+func (t *turn) replaceCluster() UpdateClaim {
+	old := t.Claim.Record
+	from := Restore{Cluster: t.Disk.Cluster, Kept: true}
+	c := UpdateClaim{Old: old, New: old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, t.newToken(), from, t.Disk.Cluster)}
+	for i := range t.Cluster.Remaining {
+		if m := &t.Cluster.Remaining[i]; m.Applied > 0 {
+			c.Same = append(c.Same, m.Address)
+		}
+	}
+	return c
+}
+
+// reportQuorumLoss reports that a cluster has had no quorum for some time. The daemons must not act
+// on it: only an operator can know whether the members come back (invariant L7). See
+// [turn.recoverCluster] for the exception.
+func (t *turn) reportQuorumLoss(v *verdict) {
+	c := &t.Cluster
+	switch {
+	case c.Local.Protected: // it answers, but rejects requests without a user
+	case c.Known != No || t.Now.Sub(c.Lost) <= reportAfter:
+	case t.State == Bootstrapping:
+		v.report(ClusterNotFormed, "the cluster has not formed: too few of the claimed instances serve, or they cannot reach each other")
+	default:
+		v.report(QuorumLost, t.quorumLossText())
+		atMost(&v.needs.Group, restGroup) // which members are terminated
+	}
+}
+
+// quorumLossText names the instance that must not be terminated. If the other members do not come
+// back, its disk has the only data.
+func (t *turn) quorumLossText() string {
+	who := "this instance has a copy of the data"
+	switch newest := t.Cluster.newest(); {
+	case newest != nil:
+		who = newest.Key() + " has the newest data"
+	case t.Disk.State != DiskMember || !t.Disk.Joined:
+		return "quorum lost: no member answers"
+	}
+	if t.quorumTerminated() {
+		return "quorum lost for good, too many members are terminated: " + who + ", do not terminate it; run etcd-appliance recover"
+	}
+	return "quorum lost: " + who + ", do not terminate it; start the other members, or run etcd-appliance recover if they are lost"
+}

@@ -1,0 +1,29 @@
+package states
+
+// run keeps the server of a member running. A restart needs neither AWS nor the peers.
+func (t *turn) run() verdict {
+	switch {
+	case t.holdsUpgradeLock():
+		return move(UpgradeDue, "this member holds the upgrade lock")
+	case t.Process.Running != Yes:
+		return t.runStopped()
+	}
+	local := t.Local()
+	v := verdict{needs: Needs{Cluster: restCluster}, commands: t.finishJoin()}
+	switch {
+	case local.Protected:
+		v.why = "etcd requires a user: authentication is enabled"
+	case local.Answers != Yes:
+		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast
+	case local.Learner:
+		return move(StillLearner, "the member is still a learner")
+	case local.Leader == 0:
+		v.why, v.needs.Cluster = "etcd reports no leader", fast
+	case local.Leader == local.MemberID:
+		return move(WonLeadership, "etcd is the leader")
+	default:
+		v.why = "following the leader"
+		t.planUpgrade(&v)
+	}
+	return v
+}

@@ -1,0 +1,55 @@
+package states
+
+import (
+	"fmt"
+	"time"
+)
+
+const (
+	verifyInterval = 6 * time.Hour
+	// verifyPatience is how long a member waits for the verification of another one.
+	verifyPatience = time.Hour
+	verifyRetry    = 10 * time.Minute
+	// verifyDelay is how old the last verification may be before that is reported.
+	verifyDelay = 24 * time.Hour
+)
+
+// firstVerifiable is the first minor whose HashKV the archive can compute.
+var firstVerifiable = MinorVersion{Major: 3, Minor: 5}
+
+// verifyArchive verifies the archive every few hours, and soon after it begins.
+func (t *turn) verifyArchive(v *verdict) {
+	last, local := &t.Verification, &t.Cluster.Local
+	if !last.Known || t.Process.Minor.Less(firstVerifiable) {
+		return
+	}
+	if last.Damage != "" {
+		v.report(ArchiveDamaged, last.Damage)
+	}
+	if old := t.Now.Sub(later(last.Time, t.Archive.Started)); t.State == LeadingHousekeeping && t.Archive.Running && old > verifyDelay {
+		text := fmt.Sprintf("the archive was not verified for %d hours", int(old.Hours()))
+		if last.Error != "" {
+			text += ": " + last.Error
+		}
+		v.report(ArchiveUnverified, text)
+	}
+	due := later(last.Time.Add(verifyInterval), t.entered).Add(time.Duration(t.verifiers()) * verifyPatience)
+	due = later(due, last.Failed.Add(verifyRetry))
+	if !last.Running && t.Cluster.Known == Yes && local.Serves() && !t.Now.Before(due) {
+		v.commands = append(v.commands, VerifyArchive{})
+	}
+}
+
+// verifiers returns how many members are to verify the archive before this one. The leader is the last: etcd reads its
+// whole database to compute the hash, and writes wait meanwhile.
+func (t *turn) verifiers() (before int) {
+	local := &t.Cluster.Local
+	leads := local.MemberID == local.Leader
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		if !m.Learner && m.ID != local.MemberID && (leads || m.ID != local.Leader && m.ID < local.MemberID) {
+			before++
+		}
+	}
+	return before
+}
