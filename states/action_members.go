@@ -17,7 +17,7 @@ func (t *turn) removeTerminated(v *verdict) (why string) {
 		if m.Health != No || m.ID == t.Local().MemberID || twin == nil && (!m.Ours() || why == "") {
 			continue
 		}
-		if !m.Learner && !t.Cluster.Votes().Removed(false).Quorum() {
+		if !m.Learner && !t.Cluster.canRemove(m.ID) {
 			v.report(RemovalBlocked, fmt.Sprintf("member %x (%s) cannot be removed (%s): only %d of %d voters are healthy, quorum needs %d", m.ID, m.Key(), why, healthy, n, Quorum(n-1)))
 			continue
 		}

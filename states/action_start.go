@@ -81,12 +81,7 @@ func (t *turn) runBroken() verdict {
 		v.why, v.commands = "the data is not that of a voter: joining again with an empty disk", []Command{SetAsideData{Why: "no usable member"}}
 		return v
 	}
-	_, healthy := t.Cluster.Voters()
-	voters := t.Cluster.votersBesides(t.Self.ID)
-	if mine := t.ownMember(); mine == nil || !mine.Learner { // a learner does not vote, and its data is only a copy; it exists if the daemon was restarted during a join
-		voters++
-	}
-	if t.Cluster.Known == Yes && t.Cluster.Asked.After(t.Process.Exited) && healthy >= Quorum(voters) {
+	if t.Cluster.Known == Yes && t.Cluster.Asked.After(t.Process.Exited) && t.hasQuorumCountingSelf() {
 		v.why = "the data cannot be read and the other members have a quorum: setting it aside and joining again"
 		v.commands = []Command{SetAsideData{Why: "data cannot be read"}}
 		return v
@@ -97,15 +92,4 @@ func (t *turn) runBroken() verdict {
 	v.why = "the data cannot be read, but the other members have no quorum without it: keeping it and retrying"
 	v.report(DataUnreadable, "the data directory cannot be read: "+cmp.Or(t.Process.Detail, t.Disk.Error))
 	return v
-}
-
-// votersBesides returns the number of voters without the named one.
-func (c *Cluster) votersBesides(name string) int {
-	n := 0
-	for i := range c.Members {
-		if m := &c.Members[i]; !m.Learner && m.Name != name {
-			n++
-		}
-	}
-	return n
 }

@@ -26,7 +26,7 @@ func (t *turn) shouldWithdraw(m *Member) bool {
 	if m.Ours() && t.Group.Terminated(m.Key()) == Yes {
 		return true
 	}
-	return m.Health == No && t.Now.Sub(m.Unhealthy) >= drainGrace && t.Cluster.Votes().Quorum() && !t.followsSlowly(m)
+	return m.Health == No && t.Now.Sub(m.Unhealthy) >= drainGrace && t.Cluster.hasQuorum() && !t.followsSlowly(m)
 }
 
 func (t *turn) published(address string) bool {

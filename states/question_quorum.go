@@ -2,28 +2,78 @@ package states
 
 import "slices"
 
+// votersIn returns the voters of a member list, including those that have not started. It
+// allocates, so check cheaper conditions first.
+func votersIn(members []Member) VoterSet {
+	voters := make(VoterSet, 0, len(members))
+	for i := range members {
+		if m := &members[i]; !m.Learner {
+			voters = append(voters, Voter{ID: m.ID, Instance: m.Key()})
+		}
+	}
+	return voters
+}
+
+// isHealthy reports whether a voter has started and is healthy.
+func (c *Cluster) isHealthy(v Voter) bool {
+	m, listed := c.Member(v.ID)
+	return listed && m.Started() && m.Health == Yes
+}
+
+// hasQuorum reports whether the healthy voters are a quorum.
+func (c *Cluster) hasQuorum() bool { return votersIn(c.Members).IsQuorum(c.isHealthy) }
+
+// canStop reports whether the other healthy voters are a quorum while the server of a member does
+// not run. A voter that is stopped still counts for the size of the quorum.
+func (c *Cluster) canStop(id uint64) bool {
+	return votersIn(c.Members).IsQuorum(func(v Voter) bool { return v.ID != id && c.isHealthy(v) })
+}
+
+// canStopAny reports whether the healthy voters stay a quorum, whichever of them is stopped.
+func (c *Cluster) canStopAny() bool { return votersIn(c.Members).ToleratesFailure(c.isHealthy) }
+
+// canRemove reports whether the healthy voters are a quorum after a member was removed.
+func (c *Cluster) canRemove(id uint64) bool {
+	return votersIn(c.Members).Without(id).IsQuorum(c.isHealthy)
+}
+
+// mayReachQuorum reports whether a majority of the voters is not provably terminated.
+func (g *Group) mayReachQuorum(voters VoterSet) bool {
+	return voters.IsQuorum(func(v Voter) bool { return g.Terminated(v.Instance) != Yes })
+}
+
 // quorumBesides reports whether the healthy voters without the named one are a quorum. Their health
 // must have been checked since this state was entered.
 func (t *turn) quorumBesides(name string) bool {
-	there := slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Name == name && !m.Learner && m.Health == Yes })
-	return t.Cluster.Known == Yes && t.Cluster.Asked.After(t.entered) && t.Cluster.Votes().Stopped(there).Quorum()
+	c := &t.Cluster
+	if c.Known != Yes || !c.Asked.After(t.entered) {
+		return false
+	}
+	for i := range c.Members {
+		if m := &c.Members[i]; m.Name == name && !m.Learner && m.Health == Yes {
+			return c.canStop(m.ID)
+		}
+	}
+	return c.hasQuorum()
+}
+
+// hasQuorumCountingSelf reports whether the healthy voters are a quorum of a cluster in which this
+// instance votes, even if the member list does not name it. A learner is the exception: it does not
+// vote, and its data is only a copy. It exists if the daemon was restarted during a join.
+func (t *turn) hasQuorumCountingSelf() bool {
+	voters := votersIn(t.Cluster.Members)
+	named := slices.ContainsFunc(voters, func(v Voter) bool { return v.Instance == t.Self.ID })
+	if mine := t.ownMember(); !named && (mine == nil || !mine.Learner) {
+		voters = slices.Insert(voters, 0, Voter{Instance: t.Self.ID})
+	}
+	return voters.IsQuorum(t.Cluster.isHealthy)
 }
 
 // quorumTerminated reports whether the quorum cannot return, because too many voters are provably
 // terminated.
 func (t *turn) quorumTerminated() bool {
-	var v Votes
-	for i := range t.Cluster.Remaining {
-		m := &t.Cluster.Remaining[i]
-		if m.Learner {
-			continue
-		}
-		v.All++
-		if t.Group.Terminated(m.Key()) != Yes {
-			v.There++
-		}
-	}
-	return v.All > 0 && !v.Quorum()
+	voters := votersIn(t.Cluster.Remaining)
+	return len(voters) > 0 && !t.Group.mayReachQuorum(voters)
 }
 
 // claimFailed reports whether this instance is listed in a claim that cannot form a cluster any
@@ -33,40 +83,28 @@ func (t *turn) claimFailed() bool {
 	if !t.inPendingClaim() || t.Disk.Joined {
 		return false
 	}
-	v := Votes{All: len(t.Claim.Record.Members)}
-	for _, m := range t.Claim.Record.Members {
-		if t.Group.Terminated(m.ID) != Yes {
-			v.There++
-		}
+	voters := make(VoterSet, len(t.Claim.Record.Members))
+	for i, m := range t.Claim.Record.Members {
+		voters[i].Instance = m.ID
 	}
-	return !v.Quorum()
+	return !t.Group.mayReachQuorum(voters)
 }
 
 const tooFewLeft = "most instances of the bootstrap claim were terminated before the cluster had formed"
 
 // majority returns the hash that the majority of the voters has, or why there is none.
 func (c *Comparison) majority(members []Member) (hash uint32, why string) {
-	var hashes []uint32
-	compacted := int64(0)
-	for i := range members {
-		if members[i].Learner {
-			continue
-		}
-		d := c.of(members[i].ID)
-		if d == nil || len(hashes) > 0 && d.Compacted != compacted {
+	voters := votersIn(members)
+	for _, v := range voters {
+		if d := c.of(v.ID); d == nil || d.Compacted != c.of(voters[0].ID).Compacted {
 			return 0, "their data could not be compared, which is repeated every minute"
 		}
-		hashes, compacted = append(hashes, d.Hash), d.Compacted
 	}
-	slices.Sort(hashes)
-	same := 0
-	for _, h := range hashes {
-		if hash = hashes[len(hashes)/2]; h == hash { // what more than half of them have is in the middle
-			same++
+	for _, candidate := range voters {
+		hash = c.of(candidate.ID).Hash
+		if voters.IsQuorum(func(v Voter) bool { return c.of(v.ID).Hash == hash }) {
+			return hash, ""
 		}
 	}
-	if same < Quorum(len(hashes)) {
-		return 0, "no majority has the same data: replace the instance of the member that is wrong, then run etcdctl alarm disarm"
-	}
-	return hash, ""
+	return 0, "no majority has the same data: replace the instance of the member that is wrong, then run etcdctl alarm disarm"
 }

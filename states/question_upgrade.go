@@ -192,7 +192,7 @@ func (c *Cluster) UpgradeBlocked(lock *UpgradeLock, desired int) string {
 		return fmt.Sprintf("waiting for the cluster to have %d members instead of %d", desired, n)
 	case n < 3:
 		return fmt.Sprintf("a cluster of %d cannot be upgraded without downtime: resize it to 3", n)
-	case !c.Votes().Stopped(true).Quorum():
+	case !c.canStopAny():
 		return fmt.Sprintf("waiting: %d of %d voters are healthy, and without this one they have no quorum", healthy, n)
 	}
 	if m := c.behind(lock); m != nil {

@@ -180,7 +180,7 @@ func (t *turn) reportAlarm(v *verdict) {
 // unhealthy. A member that is only slow is kept: sending its data to a new one adds load.
 func (t *turn) replaceUnhealthy(v *verdict) {
 	n, healthy := t.Cluster.Voters()
-	if t.ReplaceUnhealthyAfter == 0 || len(t.Cluster.Members) != n || t.Group.Known != Yes || t.Now.Sub(t.Group.At) > staleGroup || n > t.Group.Desired || n != healthy+1 || !t.Cluster.Votes().Quorum() {
+	if t.ReplaceUnhealthyAfter == 0 || len(t.Cluster.Members) != n || t.Group.Known != Yes || t.Now.Sub(t.Group.At) > staleGroup || n > t.Group.Desired || n != healthy+1 || !t.Cluster.hasQuorum() {
 		return
 	}
 	for i := range t.Cluster.Members {

@@ -194,7 +194,7 @@ func (t *turn) ownRemovalBlocked(mine *Member) string {
 	if mine.Health == Yes {
 		return fmt.Sprintf("another server answers as member %x, which has this instance's address", mine.ID)
 	}
-	if !t.Cluster.Votes().Removed(false).Quorum() {
+	if !t.Cluster.canRemove(mine.ID) {
 		return fmt.Sprintf("waiting: removing the earlier member of this instance would leave %d of %d voters healthy", healthy, n-1)
 	}
 	return ""

@@ -92,7 +92,7 @@ func (t *turn) handOver() (verdict, bool) {
 		// The leadership also moves if this member cannot leave yet: only the leader removes terminated members, and
 		// without that the others may never have a quorum.
 		return t.moveLeadership(v, next), true
-	case !me.Learner && !t.Cluster.Votes().Removed(me.Health == Yes).Quorum():
+	case !me.Learner && !t.Cluster.canRemove(me.ID):
 		v.why = "instance is being terminated, but the other members have no quorum without it: keeping etcd running"
 		v.report(TerminationUnsafe, v.why)
 		if u := &t.Cluster.Upgrade; local.Leader == me.ID && u.Known == Yes && u.Lock.Owner == "" {
