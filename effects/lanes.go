@@ -75,10 +75,13 @@ func (e *Effects) executeLane(l states.Lane, commands []states.Command) {
 	}
 }
 
-// kind returns the name of a command without its details: "publish DNS".
+// kind returns the name of a command without its details: "add member".
 func kind(c states.Command) string {
+	if _, ok := c.(states.PublishDNS); ok {
+		return states.PublishDNSFailure
+	}
 	name := fmt.Sprintf("%T", c)[len("states."):]
-	return strings.ReplaceAll(strings.ToLower(innerCapital.ReplaceAllString(name, "$1 $2")), "dns", "DNS")
+	return strings.ToLower(innerCapital.ReplaceAllString(name, "$1 $2"))
 }
 
 var innerCapital = regexp.MustCompile(`([a-z])([A-Z])`)

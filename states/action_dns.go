@@ -31,7 +31,7 @@ func (t *turn) updateDNS(v *verdict) (changing bool) {
 		return false
 	}
 	v.commands = append(v.commands, PublishDNS{Old: old, New: changed})
-	v.needs.Zone = paceAfter(t.failsFor("publish DNS"))
+	v.needs.Zone = paceAfter(t.failsFor(PublishDNSFailure))
 	return true
 }
 

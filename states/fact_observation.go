@@ -48,6 +48,9 @@ type Failure struct {
 	Passes bool      // this error ends without an operator
 }
 
+// PublishDNSFailure is the What of the [Failure] of a [PublishDNS] command. A rule depends on it.
+const PublishDNSFailure = "publish DNS"
+
 // Self identifies this instance. The source is the instance metadata service. While that does not answer, it is the
 // record beside the data directory, if that record was provably written by this instance ([Disk.Own]). Member names are
 // instance IDs.
