@@ -93,9 +93,9 @@ func (q *groupQuery) keepUnread(now, before []states.Instance, unread []string) 
 		}
 		in := &now[i]
 		if k := slices.IndexFunc(before, has); k >= 0 {
-			inGroup, leaving := in.InGroup, in.Leaving
+			listing := *in
 			*in = before[k]
-			in.InGroup, in.Leaving = inGroup, leaving
+			in.InGroup, in.Leaving, in.Unhealthy = listing.InGroup, listing.Leaving, listing.Unhealthy
 		}
 		switch {
 		case listed && !in.Leaving || in.State == states.InstanceTerminated:

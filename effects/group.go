@@ -244,6 +244,7 @@ func (o *Options) instances(asg *asgtypes.AutoScalingGroup, described map[string
 			i = len(list) - 1
 		}
 		list[i].InGroup, list[i].Leaving, list[i].Stranger = staysInGroup(in.LifecycleState), strings.HasPrefix(string(in.LifecycleState), "Terminat"), false
+		list[i].Unhealthy = strings.EqualFold(aws.ToString(in.HealthStatus), "Unhealthy") // the API spells it both ways
 	}
 	return list
 }

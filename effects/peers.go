@@ -36,18 +36,36 @@ func (e *Effects) askPeers() task {
 			}
 			for i := range peers {
 				p := &peers[i]
-				if serves(*p) {
-					p.Served, p.LastAt, p.LastCluster, p.LastVoters = true, at, p.ClusterID, states.VotersOf(p.Members)
-					p.Left = !listed(*p, p.Members)
-				} else if was := slices.IndexFunc(e.facts.Peers, func(q states.Peer) bool { return q.InstanceID == p.InstanceID }); was >= 0 {
-					q := &e.facts.Peers[was]
-					p.Served, p.LastAt, p.LastCluster, p.LastVoters, p.Left = q.Served, q.LastAt, q.LastCluster, q.LastVoters, q.Left
-				}
+				e.remember(p, at)
 				e.addEndpoints(p.Members)
 			}
 			e.facts.Peers, e.facts.Polled = peers, at
 		}, errors.Join(failed...)
 	}
+}
+
+// silenceGap is how long the peers may not be queried before a silence is counted from the start.
+const silenceGap = 30 * time.Second
+
+// remember adds to the answer of a peer what is known from its earlier ones.
+func (e *Effects) remember(p *states.Peer, at time.Time) {
+	var was states.Peer
+	if i := slices.IndexFunc(e.facts.Peers, func(q states.Peer) bool { return q.InstanceID == p.InstanceID }); i >= 0 {
+		was = e.facts.Peers[i]
+	}
+	if p.Answers == states.Unknown {
+		p.Silent = at
+		if !was.Silent.IsZero() && at.Sub(e.facts.Polled) < silenceGap {
+			p.Silent = was.Silent
+		}
+	}
+	if !serves(*p) {
+		p.Served, p.LastAt, p.LastCluster = was.Served, was.LastAt, was.LastCluster
+		p.LastMembers, p.LastVoters, p.Left = was.LastMembers, was.LastVoters, was.Left
+		return
+	}
+	p.Served, p.LastAt, p.LastCluster = true, at, p.ClusterID
+	p.LastMembers, p.LastVoters, p.Left = p.Members, states.VotersOf(p.Members), !listed(*p, p.Members)
 }
 
 // serves reports whether a peer is a server of a cluster that has formed.
@@ -60,15 +78,18 @@ func listed(p states.Peer, members []states.Member) bool {
 	return slices.ContainsFunc(members, func(m states.Member) bool { return m.Name == p.InstanceID || m.Address == p.Address })
 }
 
-// rejoined notes which peers are members again. Peers are asked rarely, and their last answers can be older.
+// rejoined forgets the last lists of peers that are members. Peers are asked rarely, and their last
+// answers can be older than the member list.
 func (e *Effects) rejoined(members []states.Member) {
-	if !slices.ContainsFunc(e.facts.Peers, func(p states.Peer) bool { return p.Left && listed(p, members) }) {
+	outdated := func(p states.Peer) bool { return p.LastMembers != nil && listed(p, members) }
+	if !slices.ContainsFunc(e.facts.Peers, outdated) {
 		return
 	}
 	e.facts.Peers = slices.Clone(e.facts.Peers) // earlier facts keep theirs
 	for i := range e.facts.Peers {
-		p := &e.facts.Peers[i]
-		p.Left = p.Left && !listed(*p, members)
+		if p := &e.facts.Peers[i]; outdated(*p) {
+			p.LastMembers, p.Left = nil, false
+		}
 	}
 }
 

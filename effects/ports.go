@@ -165,6 +165,15 @@ type Process interface {
 	Settle()
 }
 
+// Reviewer compares data that was set aside with the cluster, and deletes, copies or keeps it. All
+// methods return at once.
+type Reviewer interface {
+	// Inspect lists the directories again if they may have changed. The leader reads the archive too.
+	Inspect(changed, leads bool) states.Aside
+	// Start starts a review, unless one runs. Without an endpoint, it only copies to the archive.
+	Start(instance string, cluster uint64, endpoint string)
+}
+
 // Verifier verifies the archive of the cluster. All methods return at once.
 type Verifier interface {
 	// Inspect returns the last verification of the archive of a cluster, which it reads again from time to time.
@@ -206,12 +215,13 @@ type Disk interface {
 	Space() (free, size uint64)
 	// SetAside moves the data away, and deletes nothing. What is to be kept is not deleted later either.
 	SetAside(why string, keep bool) error
-	// ForgetSetAside deletes the data that was set aside.
+	// ForgetSetAside deletes the data that was set aside. The daemon never calls it: see [Reviewer].
 	ForgetSetAside() error
 	// RecordStart records, durably, which server is about to run on the data, and as which member.
 	RecordStart(start states.StartEtcd) error
 	// UseKey stores the authority keys with which the next daemon starts.
 	UseKey(name string) error
-	// RecordJoined records that the member on this disk is a voter, and which instances are voters.
+	// RecordJoined records that the member on this disk is a voter, and the voters that it knows, in
+	// the form of [states.VoterSet.String].
 	RecordJoined(voters string) error
 }

@@ -10,16 +10,14 @@ func (t *turn) finishJoin() []Command {
 	}
 	me, ok := t.Cluster.Member(local.MemberID)
 	voter := t.Cluster.Known == Yes && ok && !me.Learner && me.Started()
-	voters := VotersOf(t.Cluster.Members)
+	voters := votersToRecord(t.Cluster.Members).String()
 	switch {
 	case voter && !t.Disk.Joined:
 		// The lock is released even if its owner is unknown: a daemon that died right after the
 		// promotion may have left it.
 		return []Command{RecordJoined{voters}, ReleaseJoinLock{}}
-	case voter && t.Disk.Voters != voters && !t.seeksKnown():
+	case voter && t.Disk.KnownVoters != voters && !t.suspectsFork():
 		return append([]Command{RecordJoined{voters}}, t.releaseJoinLock()...)
-	case voter && t.Disk.SetAside:
-		return append([]Command{ForgetSetAside{}}, t.releaseJoinLock()...)
 	default:
 		return t.releaseJoinLock()
 	}

@@ -3,18 +3,21 @@ package states
 import "fmt"
 
 // removeTerminated removes at most one member in a turn. Its instance must be provably terminated,
-// or given up by its group, the member unhealthy, and the healthy voters must be a quorum of the
+// or given up or condemned by its group, the member unhealthy, and the healthy voters must be a quorum of the
 // remaining ones. A member that was added by hand for a running instance is removed too.
 func (t *turn) removeTerminated(v *verdict) (why string) {
 	n, healthy := t.Cluster.Voters()
 	for i := range t.Cluster.Members {
 		m := &t.Cluster.Members[i]
-		twin, name, why := t.Cluster.twin(m), m.Key(), t.Group.gone(m.Key())
+		if m.Health != No || m.ID == t.Local().MemberID {
+			continue
+		}
+		twin, name, why := t.Cluster.twin(m), m.Key(), t.removalReason(m)
 		if twin != nil {
 			name = fmt.Sprintf("member %x", m.ID) // its address is that of the other
 			why = fmt.Sprintf("it was added by hand with the address of %s, and has never started", twin.Key())
 		}
-		if m.Health != No || m.ID == t.Local().MemberID || twin == nil && (!m.Ours() || why == "") {
+		if twin == nil && (!m.Ours() || why == "") {
 			continue
 		}
 		if !m.Learner && !t.Cluster.canRemove(m.ID) {

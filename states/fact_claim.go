@@ -180,3 +180,10 @@ func (r *ClaimRecord) RestoredOn(instance ClaimMember, token string, from Restor
 	}
 	return ClaimRecord{State: ClaimPending, Token: token, Members: []ClaimMember{instance}, Restore: from, Replaced: last(list, maxReplaced)}
 }
+
+// automatic ends the token of a cluster with which daemons have replaced another. The claim has no
+// field for that, because a release does not update a claim with a field that it does not know.
+const automatic = "-auto"
+
+// isAutomatic reports whether no operator has confirmed what the cluster of the claim has lost.
+func (r *ClaimRecord) isAutomatic() bool { return strings.HasSuffix(r.Token, automatic) }

@@ -170,7 +170,10 @@ type Peer struct {
 	// What it answered last, also if its server is down by now.
 	LastAt      time.Time
 	LastCluster uint64
-	LastVoters  string // see VotersOf
+	LastVoters  string   // see VotersOf
+	LastMembers []Member // nil once a member list that was read through quorum has shown the instance
+	// Silent is since when it has neither answered nor refused any connection; zero if it does.
+	Silent time.Time
 	// Left is set if that answer did not list the instance, and it has not joined again since: it
 	// has no vote, also if others do not know that yet.
 	Left bool

@@ -69,16 +69,25 @@ type StopEtcd struct{ Why string }
 
 // SetAsideData renames the data directory. It deletes nothing, and refuses while a server is running.
 type SetAsideData struct {
-	Why  string
-	Keep bool // ForgetSetAside does not delete the data either
+	Why string
+	// Keep is set unless the cluster is known to continue the data. Then only an operator deletes it.
+	Keep bool
 }
 
-// ForgetSetAside deletes the data that was set aside. The precondition is that this instance is a voter again.
-type ForgetSetAside struct{}
+// ReviewData compares the data that was set aside with the cluster. It deletes what the cluster has
+// or the archive has a copy of, and keeps the rest. It does nothing while a review runs.
+type ReviewData struct {
+	CopyOnly bool // the server of this instance cannot be asked any more
+}
+
+// ForgetSetAside is the former name of [ReviewData].
+//
+// Deprecated: use [ReviewData].
+type ForgetSetAside = ReviewData
 
 // RecordJoined records beside the data directory that its member is a voter, and which instances are voters.
 type RecordJoined struct {
-	Voters string // with spaces between them
+	Voters string // see [VoterSet.String]
 }
 
 // UseKey stores the authority key that the daemon uses from its next start on.
@@ -125,7 +134,9 @@ type ReleaseJoinLock struct{}
 type AddMember struct {
 	Address string
 	Learner bool
-	Plain   bool // its peer URL is http, although this instance has certificates
+	// Unlocked is set if it does not hold the join lock. Then the alarm NOSPACE must still be raised.
+	Unlocked bool
+	Plain    bool // its peer URL is http, although this instance has certificates
 }
 
 // UpdateMember changes the peer URL of a member. It can be repeated.
@@ -231,7 +242,7 @@ type RevokePeers struct{ Addresses []string }
 // Commands returns a zero value of every command, with which tests check that each is handled everywhere.
 func Commands() []Command {
 	return []Command{
-		StartEtcd{}, StopEtcd{}, SetAsideData{}, ForgetSetAside{}, RecordJoined{}, UseKey{}, StartArchive{}, StopArchive{}, FinishArchive{}, VerifyArchive{}, RestoreData{},
+		StartEtcd{}, StopEtcd{}, SetAsideData{}, ReviewData{}, RecordJoined{}, UseKey{}, StartArchive{}, StopArchive{}, FinishArchive{}, VerifyArchive{}, RestoreData{},
 		HoldJoinLock{}, ReleaseJoinLock{}, AddMember{}, UpdateMember{}, PromoteMember{}, RemoveMember{}, MoveLeader{}, HoldUpgradeLock{}, ReleaseUpgradeLock{}, HaltUpgrade{}, StopForUpgrade{}, AdvanceLog{}, Compact{}, Defragment{}, Disarm{}, CompareData{}, RecordHistory{},
 		CreateClaim{}, UpdateClaim{}, PublishDNS{},
 		HookHeartbeat{}, CompleteHook{}, ReplaceInstance{},
@@ -239,17 +250,17 @@ func Commands() []Command {
 	}
 }
 
-func (StartEtcd) Lane() Lane      { return LaneProcess }
-func (StopEtcd) Lane() Lane       { return LaneProcess }
-func (SetAsideData) Lane() Lane   { return LaneProcess }
-func (ForgetSetAside) Lane() Lane { return LaneProcess }
-func (RecordJoined) Lane() Lane   { return LaneProcess }
-func (UseKey) Lane() Lane         { return LaneProcess }
-func (StartArchive) Lane() Lane   { return LaneProcess }
-func (StopArchive) Lane() Lane    { return LaneProcess }
-func (VerifyArchive) Lane() Lane  { return LaneProcess }
-func (FinishArchive) Lane() Lane  { return LaneProcess }
-func (RestoreData) Lane() Lane    { return LaneProcess }
+func (StartEtcd) Lane() Lane     { return LaneProcess }
+func (StopEtcd) Lane() Lane      { return LaneProcess }
+func (SetAsideData) Lane() Lane  { return LaneProcess }
+func (ReviewData) Lane() Lane    { return LaneProcess }
+func (RecordJoined) Lane() Lane  { return LaneProcess }
+func (UseKey) Lane() Lane        { return LaneProcess }
+func (StartArchive) Lane() Lane  { return LaneProcess }
+func (StopArchive) Lane() Lane   { return LaneProcess }
+func (VerifyArchive) Lane() Lane { return LaneProcess }
+func (FinishArchive) Lane() Lane { return LaneProcess }
+func (RestoreData) Lane() Lane   { return LaneProcess }
 
 func (HoldJoinLock) Lane() Lane       { return LaneCluster }
 func (ReleaseJoinLock) Lane() Lane    { return LaneCluster }
@@ -299,9 +310,14 @@ func (c *StartEtcd) tls() string {
 	return ""
 }
 
-func (c StopEtcd) String() string      { return "stop etcd: " + c.Why }
-func (c SetAsideData) String() string  { return "set the data directory aside: " + c.Why }
-func (ForgetSetAside) String() string  { return "delete the data that was set aside" }
+func (c StopEtcd) String() string     { return "stop etcd: " + c.Why }
+func (c SetAsideData) String() string { return "set the data directory aside: " + c.Why }
+func (c ReviewData) String() string {
+	if c.CopyOnly {
+		return "copy the data that was set aside to the archive"
+	}
+	return "review the data that was set aside"
+}
 func (RecordJoined) String() string    { return "record that this member is a voter" }
 func (c UseKey) String() string        { return "use the authority key " + c.Key }
 func (StartArchive) String() string    { return "start archiving the cluster" }

@@ -20,8 +20,10 @@ type Disk struct {
 	// Swapped is set if the data is not what the server of the record has written: somebody has
 	// restored or copied it.
 	Swapped bool
-	Kept    string // the newest directory in kept/ with [OwnWrites]; empty if there is none
+	Kept    string // the newest directory in kept/ that may have writes the cluster lacks; empty if there is none
 	Voters  string // the instances of the cluster's voters, as this daemon has recorded them, with spaces between them
+	// KnownVoters are the same with their member IDs, if the record has those. See [ParseVoters].
+	KnownVoters string
 	// From the record; zero if there is none (data of another supervisor).
 	Minor   MinorVersion // the server that last ran on this data
 	Version MinorVersion // of data without a record: older servers cannot read it; unknown if the data does not contain it

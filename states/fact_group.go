@@ -27,6 +27,7 @@ type Instance struct {
 	AvailabilityZone string // for display only
 	State            InstanceState
 	InGroup          bool // listed by the auto-scaling group and not leaving it
+	Unhealthy        bool // the auto-scaling group has marked it so, and will replace it
 	Leaving          bool // the auto-scaling group is terminating it
 	// Stranger is set if the instance never belonged to the auto-scaling group. It may have the
 	// address of a terminated member.

@@ -21,6 +21,7 @@ type Observation struct {
 	LastServer   time.Time      // when a member of a formed cluster last answered, or could have, because nothing was queried for a while
 	Claim        Claim          // the durable record of the instances that form, or have formed, this cluster
 	Disk         Disk           // the data directory of this instance
+	Aside        Aside          // the data directories that no server runs on any more
 	Process      Process        // the etcd process of this instance
 	Cluster      Cluster        // the running cluster, as etcd reports it
 	Speeds       []Speed        // of the member of this instance, and on the leader of all that are healthy

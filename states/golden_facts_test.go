@@ -36,6 +36,8 @@ func (d *goldenCase) group(rest string) error {
 				in.InGroup = false
 			case "leaving":
 				in.InGroup, in.Leaving = false, true
+			case "unhealthy":
+				in.Unhealthy = true
 			case "stranger":
 				in.InGroup, in.Stranger = false, true
 			case "no-address":
@@ -74,6 +76,10 @@ func (d *goldenCase) peer(rest string) error {
 	p := Peer{InstanceID: head[0], Address: addressOf(head[0])}
 	switch head[1] {
 	case "silent":
+		if len(head) > 2 { // silent 5m
+			since, _ := time.ParseDuration(head[2])
+			p.Silent = d.o.Now.Add(-since)
+		}
 	case "refuses":
 		p.Answers, p.Served = No, slices.Contains(head, "served")
 	case "answers":
@@ -94,11 +100,10 @@ func (d *goldenCase) peer(rest string) error {
 	}
 	d.o.Polled = d.o.Now
 	if was := slices.IndexFunc(d.o.Peers, func(q Peer) bool { return q.InstanceID == p.InstanceID }); len(p.Members) > 0 {
-		p.LastAt, p.LastCluster, p.LastVoters = d.o.Now, p.ClusterID, VotersOf(p.Members)
-		p.Left = !slices.ContainsFunc(p.Members, func(m Member) bool { return m.Name == p.InstanceID })
+		p.LastAt, p.LastCluster, p.LastMembers = d.o.Now, p.ClusterID, p.Members
 	} else if was >= 0 && p.Served {
 		q := &d.o.Peers[was]
-		p.LastAt, p.LastCluster, p.LastVoters, p.Left = q.LastAt, q.LastCluster, q.LastVoters, q.Left
+		p.LastAt, p.LastCluster, p.LastMembers = q.LastAt, q.LastCluster, q.LastMembers
 	}
 	d.o.Peers = slices.DeleteFunc(slices.Clone(d.o.Peers), func(q Peer) bool { return q.InstanceID == p.InstanceID })
 	d.o.Peers = append(d.o.Peers, p)
@@ -187,7 +192,7 @@ func databaseOf(word string) Database {
 // recordVoters lets the record of a voter have the present voters, unless a case names others.
 func (d *goldenCase) recordVoters() {
 	if disk := &d.o.Disk; disk.Joined && disk.Member == 0 && d.o.Cluster.Known == Yes && slices.ContainsFunc(d.o.Cluster.Members, func(m Member) bool { return m.Name == d.o.Self.ID }) {
-		disk.Voters = VotersOf(d.o.Cluster.Members)
+		disk.Voters, disk.KnownVoters = VotersOf(d.o.Cluster.Members), votersToRecord(d.o.Cluster.Members).String()
 	}
 }
 

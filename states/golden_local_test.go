@@ -11,6 +11,7 @@ import (
 func (d *goldenCase) disk(rest string) error {
 	words, why, _ := strings.Cut(rest, ":")
 	disk := Disk{Error: strings.TrimSpace(why)}
+	d.o.Aside = Aside{}
 	for i, w := range strings.Fields(words) {
 		switch {
 		case i == 0:
@@ -25,12 +26,19 @@ func (d *goldenCase) disk(rest string) error {
 			disk.Restored = true
 		case w == "aside":
 			disk.SetAside = true
+			d.o.Aside.Directories = append(d.o.Aside.Directories, AsideData{Name: "old"})
 		case strings.HasPrefix(w, "kept="):
-			disk.Kept = strings.TrimPrefix(w, "kept=")
+			review := Review{Done: true, Missing: "has changes of 20 keys that the cluster lacks"}
+			d.o.Aside.Directories = append(d.o.Aside.Directories, AsideData{Name: strings.TrimPrefix(w, "kept="), Kept: true, Review: review})
 		case w == "swapped":
 			disk.Swapped = true
 		case strings.HasPrefix(w, "voters="): // voters=i-a,i-b
-			disk.Voters = strings.ReplaceAll(strings.TrimPrefix(w, "voters="), ",", " ")
+			var voters VoterSet
+			for word := range strings.SplitSeq(strings.TrimPrefix(w, "voters="), ",") {
+				name, _, id := parseInstance(word)
+				voters = append(voters, Voter{id, name})
+			}
+			disk.Voters, disk.KnownVoters = voters.Instances(), voters.String()
 		case strings.HasPrefix(w, "member="): // member=a1
 			if _, err := fmt.Sscanf(w, "member=%x", &disk.Member); err != nil {
 				return err

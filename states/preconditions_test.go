@@ -15,7 +15,7 @@ func refused(o *Observation, s State, c Command) string {
 	case StopEtcd:
 		return refusedStop(o, s)
 	case SetAsideData:
-		if !c.Keep && (replacedData(o) || o.Disk.Swapped) {
+		if !c.Keep && (replacedData(o) && !strings.HasSuffix(o.Claim.Record.Token, "-auto") || o.Disk.Swapped) {
 			return "the data does not continue that of the cluster, and must be kept"
 		}
 		return unless(o.Process.Running != Yes && (o.Disk.State == DiskMember || o.Disk.State == DiskBroken), "no data, or a server is running")
@@ -23,10 +23,13 @@ func refused(o *Observation, s State, c Command) string {
 		r := &o.Claim.Record
 		wanted := r.State == ClaimPending && r.Restore.Cluster != 0 && len(r.Members) == 1 && r.Members[0] == ClaimMember{o.Self.ID, o.Self.Address}
 		return unless(wanted && s == Bootstrapping && o.Disk.State == DiskEmpty && o.Process.Running != Yes && o.Archive.Configured, "the claim does not say so, or there is data")
-	case ForgetSetAside:
-		return unless(o.Disk.SetAside && isVoter(o), "not a voter: the old data may still be needed")
+	case ReviewData:
+		if c.CopyOnly {
+			return unless(o.Ending.Terminating == Yes && o.Archive.Configured, "the instance stays, or there is no archive")
+		}
+		return unless(o.Cluster.Local.Serves() && o.Cluster.Known == Yes && o.Cluster.ID == o.Disk.Cluster, "not a voter: the old data may still be needed")
 	case RecordJoined:
-		return unless(isVoter(o), "not a voter")
+		return unless(isVoter(o) || s == Leaving && o.Disk.Joined && o.Cluster.Known == Yes, "not a voter")
 	case StartArchive:
 		return unless(o.Archive.Configured && !o.Archive.Running && s == LeadingHousekeeping, "not the leader, or it is running")
 	case StopArchive:
@@ -376,8 +379,8 @@ func refusedRemoval(o *Observation, s State, c RemoveMember) string {
 	}
 	switch s {
 	case LeadingHousekeeping:
-		if o.Cluster.Upgrade.Known != Yes || o.Cluster.Upgrade.Lock.Owner != "" {
-			return "upgrade lock may be held"
+		if o.Cluster.Upgrade.Known != Yes || o.Cluster.Upgrade.Lock.Owner != "" && o.Cluster.Upgrade.Lock.Member != m.ID {
+			return "upgrade lock may be held for another member"
 		}
 	default:
 	}
@@ -385,7 +388,7 @@ func refusedRemoval(o *Observation, s State, c RemoveMember) string {
 	case Leaving:
 		if m.ID != o.Cluster.Local.MemberID { // it is the leader, and continues with what only a leader does
 			return unless(o.Cluster.Local.Leader == o.Cluster.Local.MemberID && o.Cluster.Upgrade.Known == Yes && o.Cluster.Upgrade.Lock.Owner == "" &&
-				m.Health == No && gone(&o.Group, m.Key()), "member of another instance that may be healthy or not terminated")
+				m.Health == No && (gone(&o.Group, m.Key()) || isCondemned(o, m.Key())), "member of another instance that may be healthy or not terminated")
 		}
 		return unless(o.Ending.Terminating == Yes, "termination not proven")
 	case Joining:
@@ -394,10 +397,16 @@ func refusedRemoval(o *Observation, s State, c RemoveMember) string {
 		byHand := m.ClientURL == "" && slices.ContainsFunc(o.Cluster.Members, func(other Member) bool {
 			return other.Address == m.Address && other.ClientURL != "" && other.Health == Yes
 		})
-		return unless(m.ID != o.Cluster.Local.MemberID && (m.Health == No && (byHand || gone(&o.Group, m.Key())) || provenWrong(o, m.ID)), "member may be healthy, or its instance not terminated")
+		return unless(m.ID != o.Cluster.Local.MemberID && (m.Health == No && (byHand || gone(&o.Group, m.Key()) || isCondemned(o, m.Key())) || provenWrong(o, m.ID)), "member may be healthy, or its instance not terminated")
 	default:
 		return "not allowed in this state"
 	}
+}
+
+func isCondemned(o *Observation, key string) bool {
+	return o.Now.Sub(o.Group.At) <= time.Minute && slices.ContainsFunc(o.Group.Instances, func(in Instance) bool {
+		return (in.ID == key || in.Address == key) && (in.Unhealthy || in.Leaving)
+	})
 }
 
 // gone also accepts that the group has not had an instance for a minute that EC2 cannot describe.
@@ -468,6 +477,8 @@ func refusedUpgrade(o *Observation, s State, c Command) string {
 		}
 		serves := slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Name == lock.Owner && m.Health != No })
 		ends := provenGone(&o.Group, lock.Owner) || gone(&o.Group, lock.Owner) && !serves && !c.Halted
+		member := slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Name == lock.Owner })
+		ends = ends || isCondemned(o, lock.Owner) && !member && !c.Halted
 		return unless(c.Lock == lock && (lock.Owner == o.Self.ID || s == LeadingHousekeeping && ends), "another's")
 	case AdvanceLog:
 		return unless(s == Upgrading && mine && o.Disk.Snapshot <= u.Lock.Index, "snapshot is new enough")
@@ -527,23 +538,22 @@ func refusedCompletion(o *Observation, s State, c CompleteHook) string {
 	return unless(s == Leaving && o.Ending.Terminating == Yes && (o.Process.Running == No || o.Group.Desired == 0), "still in the cluster")
 }
 
-// refusedReplacement permits a replacement only if one member is unhealthy, and the group is not larger than desired.
 func refusedReplacement(o *Observation, s State, c ReplaceInstance) string {
-	unhealthy, voters := 0, 0
+	healthy, voters := 0, 0
 	for _, m := range o.Cluster.Members {
-		if m.Learner {
-			return m.Key() + " is joining"
+		if m.Health != No && m.Name == c.ID {
+			return "its member may be healthy"
 		}
-		voters++
-		if m.Health == Yes && m.ClientURL != "" {
+		if m.Learner {
 			continue
 		}
-		if unhealthy++; m.Name != c.ID && m.Address != addressOf(c.ID) {
-			return m.Key() + " is unhealthy as well"
+		if voters++; m.Health == Yes && m.ClientURL != "" {
+			healthy++
 		}
 	}
-	return unless(s == LeadingHousekeeping && unhealthy == 1 && voters <= o.Group.Desired && voters-1 >= voters/2+1 && o.Cluster.Upgrade.Lock.Owner == "",
-		"other members unhealthy or missing")
+	owner := o.Cluster.Upgrade.Lock.Owner
+	return unless(s == LeadingHousekeeping && voters <= o.Group.Desired && healthy >= voters/2+1 && (owner == "" || owner == c.ID),
+		"the others are no quorum, or another member is being upgraded")
 }
 
 // refusedRevocation protects members, which would become unreachable, and new instances, which could not join.

@@ -8,7 +8,7 @@ type turn struct {
 	*Config
 	State State
 	memory
-	seeks Fact // the answer of seeksKnown, which several duties ask for
+	suspects Fact // the answer of suspectsFork, which several duties ask for
 }
 
 // memory is what a machine remembers between turns.
@@ -16,6 +16,6 @@ type memory struct {
 	entered  time.Time // when the current state was entered
 	hopeless time.Time // since when the launch of this instance cannot succeed; zero while it can
 	lost     time.Time // since when the quorum cannot return; zero while it can, or if that does not matter
-	alone    time.Time // since when the member list lacks most voters that this member knew; see watchForks
-	forked   time.Time // when that proved to be wrong; zero if it did not, and once the data is away
+	alone    time.Time // since when other servers may be the cluster; see watchForks
+	forked   time.Time // when they proved to be; zero if they did not, and once the data is away
 }

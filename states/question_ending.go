@@ -1,6 +1,7 @@
 package states
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -36,11 +37,19 @@ func (t *turn) archivesLast() bool {
 }
 
 // hasUnarchivedWrites reports whether the archive may lack what the stopped server of this instance
-// has, and the cluster ends with its group. A write is acknowledged by a member that has applied
+// has, and the cluster may end with its group. A write is acknowledged by a member that has applied
 // it. So nothing is lost if each instance stops its server, and then archives what that has and the
 // archive lacks.
 func (t *turn) hasUnarchivedWrites() bool {
-	return t.Archive.Configured && t.endsWithGroup() && t.Process.Running == No && t.Disk.State == DiskMember && !t.Archive.Finished
+	stopped := t.Process.Running == No && t.Disk.State == DiskMember
+	return t.Archive.Configured && !t.Archive.Finished && stopped && (t.endsWithGroup() || t.mayEndWithGroup())
+}
+
+// mayEndWithGroup reports whether a voter that has not left its cluster is being terminated, and the
+// desired capacity could not be read since.
+func (t *turn) mayEndWithGroup() bool {
+	unread := t.Ending.Terminating == Yes && t.Group.At.Before(t.entered)
+	return unread && t.Disk.Joined && !t.hasLeft() && t.removed() != Yes && t.origin() == continues
 }
 
 // mustRestart reports whether a server that ended by itself is restarted for the remaining time.
@@ -49,7 +58,7 @@ func (t *turn) hasUnarchivedWrites() bool {
 // such an instance.
 func (t *turn) mustRestart() bool {
 	reason := t.Process.Reason
-	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined &&
+	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() &&
 		(reason != ExitRemoved || t.removed() == No) && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
 }
 
@@ -59,4 +68,25 @@ func (t *turn) mustRestart() bool {
 func (t *turn) terminationUnclear() bool {
 	e := &t.Ending
 	return e.Terminating != Yes && (e.Asked.Before(e.Requested) || e.Announced == Yes) && e.hasTime(t.Now)
+}
+
+// hasUnreviewedData reports whether data that was set aside is still to be compared or copied.
+func (t *turn) hasUnreviewedData() bool {
+	return slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool {
+		return d.NeedsComparison(cmp.Or(t.Disk.Cluster, t.Cluster.ID)) || t.Archive.Configured && d.NeedsCopy()
+	})
+}
+
+// savesAside reports whether an instance that is being terminated must wait until that data is in
+// the archive. The data with which a recovery is to start stays where it is.
+func (t *turn) savesAside() bool {
+	inTime := t.Ending.Terminating == Yes && t.Ending.Shutdown != Yes && t.Now.Sub(t.entered) < leaveTimeout
+	return inTime && t.Archive.Configured && t.Self.ID != "" && t.hasUnreviewedData() && !t.hasOnlyCopy()
+}
+
+// hasLeft reports whether the record says that the member on this disk has left its cluster. Its
+// server may not know: a member is dropped before it applies its own removal.
+func (t *turn) hasLeft() bool {
+	voters := ParseVoters(t.Disk.KnownVoters)
+	return len(voters) > 0 && voters[0].ID != 0 && t.Disk.Member != 0 && !voters.Has(t.Disk.Member)
 }

@@ -149,3 +149,35 @@ func countVoters(n int) string {
 	}
 	return fmt.Sprintf("%d voters", n)
 }
+
+// hasMemberFacts reports whether the member list and the health of all members are fresh enough
+// for the leader to act on them.
+func (t *turn) hasMemberFacts() bool {
+	fresh := !t.Cluster.Asked.Before(t.entered) && t.Now.Sub(t.Cluster.Asked) <= staleMembers
+	return fresh && t.Local().Answers == Yes && t.Cluster.Known == Yes
+}
+
+// condemned returns why the group will terminate an instance that may still run; empty if it will not.
+func (t *turn) condemned(instance string) string {
+	switch in, _ := t.Group.Instance(instance); {
+	case t.Group.Known != Yes || t.Now.Sub(t.Group.At) > staleGroup:
+	case in.Unhealthy:
+		return "the group has marked its instance unhealthy"
+	case in.Leaving:
+		return "the group is terminating its instance"
+	}
+	return ""
+}
+
+// removalReason returns why an unhealthy member is to be removed; empty if it stays. A group that
+// launches before it terminates waits for the replacement, and that cannot join while a member is
+// unhealthy. So the leader does not wait for the termination of a condemned instance.
+func (t *turn) removalReason(m *Member) string {
+	if m.Name == "" && t.Group.At.Sub(m.Unhealthy) < absenceProof {
+		return "" // it has only an address, which a new instance may have taken over from a terminated one
+	}
+	if why := t.Group.gone(m.Key()); why != "" || t.Now.Sub(m.Unhealthy) < drainGrace {
+		return why
+	}
+	return t.condemned(m.Key())
+}

@@ -83,11 +83,25 @@ func (t *turn) claimFailed() bool {
 	if !t.inPendingClaim() || t.Disk.Joined {
 		return false
 	}
-	voters := make(VoterSet, len(t.Claim.Record.Members))
-	for i, m := range t.Claim.Record.Members {
+	return !t.Group.mayReachQuorum(t.Claim.Record.voters())
+}
+
+// voters returns the members of a claim, which has no member IDs.
+func (r *ClaimRecord) voters() VoterSet {
+	voters := make(VoterSet, len(r.Members))
+	for i, m := range r.Members {
 		voters[i].Instance = m.ID
 	}
-	return !t.Group.mayReachQuorum(voters)
+	return voters
+}
+
+// votersToRecord returns the voters whose instances AWS knows by their names; none if another
+// supervisor has named one.
+func votersToRecord(members []Member) VoterSet {
+	if slices.ContainsFunc(members, func(m Member) bool { return !m.Learner && !m.Ours() }) {
+		return nil
+	}
+	return slices.DeleteFunc(votersIn(members), func(v Voter) bool { return !IsInstanceID(v.Instance) })
 }
 
 const tooFewLeft = "most instances of the bootstrap claim were terminated before the cluster had formed"

@@ -56,6 +56,9 @@ func (r *generator) observation(now time.Time) Observation {
 	o.Servers = pick(r, nil, []MinorVersion{minor37}, []MinorVersion{minor36, minor37})
 	o.Patches = pick(r, nil, []Version{{3, 6, 16}, {3, 7, 3}}, []Version{{3, 7, 4}})
 	o.Process, o.Disk = r.process(now), r.disk()
+	if o.Disk.SetAside {
+		o.Aside.Directories = []AsideData{{Name: "old", Kept: r.yes(), Review: Review{Done: r.yes(), Missing: pick(r, "", "has writes")}}}
+	}
 	if r.n(8) == 7 {
 		o.Ending = Ending{Shutdown: r.fact(), Terminating: r.fact(), Announced: r.fact(), Reason: pick(r, "", "SIGTERM")}
 		o.Ending.Requested, o.Ending.Asked = r.ago(now), r.ago(now)
@@ -285,6 +288,7 @@ func (r *generator) disk() Disk {
 		d.Cluster = uint64(5 + r.n(3))
 		d.Minor, d.Name, d.Address, d.Joined = pick(r, minor37, minor36), "i-a", addressOf("i-a"), r.yes()
 		d.Member, d.Voters, d.Swapped = pick[uint64](r, 0, 0xa1, 0xee), pick(r, "", "i-a i-b", "i-a i-b i-c"), r.n(8) == 7
+		d.KnownVoters = pick(r, d.Voters, "i-a=a1 i-b=b2 i-c=c3")
 	}
 	return d
 }
@@ -310,6 +314,7 @@ func (r *generator) group(now time.Time) Group {
 			if state != InstanceTerminated && state != InstanceUnknown {
 				in.Address, in.DNSName = addressOf(id), dnsNameOf(addressOf(id))
 			}
+			in.Unhealthy = in.InGroup && r.n(6) == 5
 			if !in.InGroup && state != InstanceTerminated && r.yes() {
 				in.Left = r.ago(g.At)
 			}

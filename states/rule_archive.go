@@ -9,7 +9,7 @@ import (
 // keepArchive runs the writer while this member is the leader. A leaving instance stops it itself, before it stops etcd.
 func (t *turn) keepArchive(v *verdict) {
 	a := &t.Archive
-	switch leads := t.State == LeadingHousekeeping && !t.seeksKnown(); {
+	switch leads := t.State == LeadingHousekeeping && !t.suspectsFork(); {
 	case leads && a.Configured && !a.Running && t.Cluster.Known == Yes: // else it may be a member that was made a cluster of its own
 		v.commands = append(v.commands, StartArchive{})
 		if a.Error != "" {

@@ -134,6 +134,7 @@ func (t *turn) claimAfterLoss() ClaimRecord {
 	if t.neverFormed() {
 		return next
 	}
+	next.Token += automatic
 	lost, from := old.Cluster(t.PeerTLS, t.PeerPort), old.Restore
 	from.Kept = false // the instance that had the data is terminated
 	if from.Cluster == 0 {
@@ -198,4 +199,4 @@ func (t *turn) reportRestore(v *verdict) {
 	v.report(RestoreFailed, text)
 }
 
-const onlyCopy = "the data of the cluster is in kept/ of this instance: do not delete it, and do not terminate the instance"
+const onlyCopy = "the data of the cluster is in kept/ or set-aside/ of this instance: do not delete it, and do not terminate the instance"

@@ -21,6 +21,8 @@ func (t *turn) compact(v *verdict) {
 			c = Compact{Revision: local.Revision, Why: fmt.Sprintf("the database uses %d %% of its quota", used)}
 		case (full || used >= quotaSpent) && a.behind(t.Now) > archiveDelay:
 			c = Compact{Revision: local.Revision, Why: fmt.Sprintf("the database uses %d %% of its quota, although the archive ends at revision %d", used, a.Revision)}
+		case full: // the last revision may be the delete that frees the space, and no other can follow it
+			c.Revision = a.Revision
 		}
 	}
 	if c.Revision > t.Upkeep.Compacted {

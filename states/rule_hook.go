@@ -107,10 +107,10 @@ func (t *turn) handleTermination(v *verdict) {
 	}
 	atMost(&v.needs.Group, slow)
 	switch {
-	case t.archivesLast():
+	case t.archivesLast(), t.savesAside():
 		t.heartbeat(v)
 	case t.hasOnlyCopy():
-		v.report(TerminationUnsafe, "this instance is being terminated, and has the only copy of the cluster's data, in kept/: copy it to another machine")
+		v.report(TerminationUnsafe, "this instance is being terminated, and has the only copy of the cluster's data, in kept/ or set-aside/: copy it to another machine")
 		t.heartbeat(v)
 	case t.Process.Running == No && !t.mustRestart():
 		v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: v.why})

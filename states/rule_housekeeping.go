@@ -25,11 +25,11 @@ func (t *turn) housekeep() verdict {
 		v.why, v.needs.Cluster = "leader: no quorum", fast
 		return v
 	}
-	if t.Cluster.Asked.Before(t.entered) || t.Now.Sub(t.Cluster.Asked) > staleMembers {
+	if !t.hasMemberFacts() {
 		v.why, v.needs.Cluster = "leader: checking member health", fast
 		return v
 	}
-	if t.seeksKnown() {
+	if t.suspectsFork() {
 		v.why = "leader: looking for the other voters that this member knew"
 		return v
 	}
@@ -41,7 +41,6 @@ func (t *turn) housekeep() verdict {
 	publishing := t.publish(&v)
 	removing := t.removeTerminated(&v)
 	v.why = "leader: " + cmp.Or(removing, t.unhealthyReason(), publishing, healthyReason) // the first that is not empty
-	t.replaceUnhealthy(&v)
 	t.planUpgrade(&v)
 	return v
 }
@@ -72,15 +71,20 @@ func (t *turn) publish(v *verdict) string {
 	return ""
 }
 
-// paused reports whether housekeeping is paused, because a member is upgrading: only one change at a time. The leader
-// releases the lock of an owner that is provably terminated, or given up by its group without a healthy member. Otherwise
-// only the owner or an operator releases it.
+// paused reports whether housekeeping is paused, because a member is upgrading: only one change at a
+// time. The leader releases the lock of an owner that is provably terminated, given up by its group
+// without a healthy member, or condemned and no member any more. Otherwise only the owner or an
+// operator releases it.
 func (t *turn) paused(v *verdict) bool {
 	u := &t.Cluster.Upgrade
 	owner := u.Lock.Owner
 	gone := t.Group.gone(owner)
 	if gone != "" && t.Group.Terminated(owner) != Yes && t.mayServe(owner) {
 		gone = ""
+	}
+	m, listed := t.Cluster.Member(u.Lock.Member)
+	if gone == "" && !listed && u.Lock.Member != 0 && !hasInstance(t.Cluster.Members, owner) {
+		gone = t.condemned(owner)
 	}
 	switch {
 	case u.Known != Yes:
@@ -93,6 +97,10 @@ func (t *turn) paused(v *verdict) bool {
 	case gone != "":
 		v.why = fmt.Sprintf("leader: releasing the upgrade lock of %s: %s", owner, gone)
 		v.commands = append(v.commands, ReleaseUpgradeLock{Lock: u.Lock, Why: gone})
+	case listed && m.Health == No && t.removalReason(m) != "" && t.Cluster.canRemove(m.ID):
+		// The owner may only be paused. Without its member it can do no harm, and its lock can be released.
+		v.why = fmt.Sprintf("leader: removing %s, which holds the upgrade lock: %s", owner, t.removalReason(m))
+		v.commands = append(v.commands, RemoveMember{ID: m.ID, Name: m.Name, Address: m.Address, Why: t.removalReason(m)})
 	case u.Lock.Change() == NoChange: // somebody has written the key, or a newer daemon whose record this one cannot read
 		v.why = "leader: housekeeping paused while the upgrade lock has a value that this daemon cannot read"
 		if t.Now.Sub(u.Since) > reportAfter {
@@ -170,27 +178,6 @@ func (t *turn) reportAlarm(v *verdict) {
 	case corrupt: // see clearCorrupt
 	default:
 		v.report(EtcdAlarm, "etcd has raised the alarm "+alarm)
-	}
-}
-
-// replaceUnhealthy asks the group to replace the instance of a member that has been unhealthy for
-// long, with a problem that its own daemon cannot fix, such as a failing disk. It replaces one
-// instance at a time, only if all other members are healthy, and only if the cluster is not larger
-// than desired. A smaller cluster is permitted, because no instance can join while a member is
-// unhealthy. A member that is only slow is kept: sending its data to a new one adds load.
-func (t *turn) replaceUnhealthy(v *verdict) {
-	n, healthy := t.Cluster.Voters()
-	if t.ReplaceUnhealthyAfter == 0 || len(t.Cluster.Members) != n || t.Group.Known != Yes || t.Now.Sub(t.Group.At) > staleGroup || n > t.Group.Desired || n != healthy+1 || !t.Cluster.hasQuorum() {
-		return
-	}
-	for i := range t.Cluster.Members {
-		m := &t.Cluster.Members[i]
-		in, _ := t.Group.Instance(m.Key())
-		since := t.Now.Sub(m.Unhealthy)
-		if m.Health != No || m.Learner || !in.InGroup || in.State != InstanceRunning || since < t.ReplaceUnhealthyAfter || t.followsSlowly(m) || t.Cluster.twin(m) != nil {
-			continue
-		}
-		v.commands = append(v.commands, ReplaceInstance{ID: in.ID, Why: fmt.Sprintf("the member has been unhealthy for %s", since.Round(time.Minute))})
 	}
 }
 

@@ -64,7 +64,7 @@ func TestHousekeeping_RemovesLearnerWithoutQuorumCheck(t *testing.T) {
 }
 
 // The instance must be running, its member unhealthy for long, and all other members healthy.
-func TestReplaceUnhealthy_OnlyIfOthersAreHealthy(t *testing.T) {
+func TestReplaceUnhealthy_OnlyIfOthersAreQuorum(t *testing.T) {
 	const five = "group desired 5: i-a running, i-b running, i-c running, i-d running, i-e running"
 	for _, c := range []struct {
 		what     string
@@ -82,10 +82,11 @@ func TestReplaceUnhealthy_OnlyIfOthersAreHealthy(t *testing.T) {
 		{"instance stopped", []string{"group desired 3: i-a running, i-b running, i-c stopped"}, false},
 		{"instance leaving the group", []string{"group desired 3: i-a running, i-b running, i-c outside running"}, false},
 		{"one of five", []string{five, "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 15m, i-d, i-e"}, true},
-		{"one of five, and another one unhealthy for 1s", []string{five, "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 15m, i-d unhealthy 1s, i-e"}, false},
+		{"one of five, and another one unhealthy for 1s", []string{five, "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 15m, i-d unhealthy 1s, i-e"}, true},
+		{"three of five", []string{five, "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 15m, i-d unhealthy 1s, i-e unhealthy 1s"}, false},
 		{"group is to grow, which is blocked by the unhealthy member", []string{"group desired 5: i-a running, i-b running, i-c running, i-d running, i-e running"}, true},
 		{"group is to shrink", []string{"group desired 2: i-a running, i-b running, i-c running"}, false},
-		{"another instance is joining", []string{five, "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 15m, i-d learner"}, false},
+		{"another instance is joining", []string{five, "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 15m, i-d learner"}, true},
 		{"group unknown", []string{"group unknown"}, false},
 		{"group read 1m ago", []string{"members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 15m", "tick 1m", "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 16m"}, true},
 		{"group read more than 1m ago", []string{"tick 60001ms", "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 16m"}, false},

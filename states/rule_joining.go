@@ -61,7 +61,7 @@ func (t *turn) joinWithoutData(p *Peer) verdict {
 		v.report(JoinBlocked, unfit)
 	case added:
 		v.why, v.commands = fmt.Sprintf("added as member %x: starting etcd", mine.ID), t.renewJoinLock()
-		if etcd := &t.Process; etcd.Exits > 1 { // a single exit may be chance, for example if the member list changed meanwhile
+		if etcd := &t.Process; etcd.Exits > 1 && etcd.Reason != ExitRemoved { // a single exit may be chance, for example if the member list changed meanwhile
 			v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row: %s", etcd.Exits, etcd.Detail))
 		}
 		if t.startDue() {
@@ -111,7 +111,7 @@ func (t *turn) addSelf(v *verdict, minor MinorVersion) {
 		v.commands = t.releaseJoinLock()
 		return
 	}
-	if t.lacksClaimed() {
+	if t.mayBeElsewhere(t.claimedVoters()) {
 		v.why, v.commands = "waiting: the member list lacks most members of the claim, which may still be the cluster", t.releaseJoinLock()
 		v.needs.Zone = slow
 		return
@@ -124,7 +124,7 @@ func (t *turn) addSelf(v *verdict, minor MinorVersion) {
 	switch {
 	case t.joinsWithoutLock() && minor.HasLearners():
 		v.why = "requesting membership without the join lock: etcd grants no lock while its database is full"
-		v.commands = []Command{AddMember{Address: t.Self.Address, Learner: true, Plain: t.joinEncryption(minor).PlainPeers()}}
+		v.commands = []Command{AddMember{Address: t.Self.Address, Learner: true, Unlocked: true, Plain: t.joinEncryption(minor).PlainPeers()}}
 	case t.Join.Owner != "" && t.Join.Owner != t.Self.ID:
 		v.why = "waiting for the join lock held by " + t.Join.Owner
 	case t.Now.Sub(t.Join.Held) >= joinLockTTL: // never held, or expired while the daemon was paused

@@ -1,8 +1,41 @@
 package states
 
-// reportKept reports such data until an operator has deleted it.
+import (
+	"fmt"
+	"slices"
+)
+
+// reviewData has data that was set aside compared with the cluster, once this instance is a voter of
+// an undisputed history again. An instance that is being terminated copies it to the archive instead.
+func (t *turn) reviewData(v *verdict) {
+	switch {
+	case len(t.Aside.Directories) == 0 || t.Aside.Reviewing:
+	case t.State == Leaving:
+		if t.savesAside() {
+			v.commands = append(v.commands, ReviewData{CopyOnly: true})
+		}
+	case t.hasUnreviewedData() && t.Local().Serves() && t.Disk.Joined && t.runsListed() && !t.suspectsFork():
+		v.commands = append(v.commands, ReviewData{})
+	}
+}
+
+// reportKept reports data that may have writes the cluster lacks, until an operator deletes it.
 func (t *turn) reportKept(v *verdict) {
-	if t.Disk.Kept != "" {
-		v.report(DataKept, "kept/"+t.Disk.Kept+" may have writes that the cluster lacks: compare them, and delete it")
+	a := &t.Aside
+	for i := range a.Directories {
+		if d := &a.Directories[i]; d.Review.Missing != "" {
+			v.report(DataKept, fmt.Sprintf("kept/%s %s: run etcd-appliance kept diff %[1]s", d.Name, d.Review.Missing))
+		}
+	}
+	if a.Error != "" && t.Local().Serves() && t.hasUnreviewedData() && t.Now.Sub(a.Failing) > reportAfter {
+		v.report(DataKept, "data that was set aside cannot be reviewed: "+a.Error)
+	}
+	if t.State != LeadingHousekeeping {
+		return
+	}
+	for _, name := range a.Archived {
+		if !slices.ContainsFunc(a.Directories, func(d AsideData) bool { return d.Review.IsCopiedAs(name) }) {
+			v.report(DataKept, fmt.Sprintf("%s in the archive may have writes that the cluster lacks: run etcd-appliance kept diff %[1]s", name))
+		}
 	}
 }

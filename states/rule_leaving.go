@@ -41,7 +41,11 @@ func (t *turn) leave() verdict {
 	if t.Ending.Terminating == Yes {
 		why = "instance is being terminated: stopping etcd"
 	}
-	return verdict{why: why, commands: []Command{StopEtcd{Why: cmp.Or(t.Ending.Reason, "the daemon was asked to stop")}}}
+	v := verdict{why: why, commands: []Command{StopEtcd{Why: cmp.Or(t.Ending.Reason, "the daemon was asked to stop")}}}
+	if t.Ending.Terminating == Yes && t.Disk.Joined && t.removed() == Yes && !t.hasLeft() { // the next daemon may find no member to ask
+		v.commands = append(v.commands, RecordJoined{votersToRecord(t.Cluster.Members).String()})
+	}
+	return v
 }
 
 // stopped is the end of a daemon whose server has stopped.
@@ -82,6 +86,8 @@ func (t *turn) handOver() (verdict, bool) {
 	next := t.successor(local.MemberID)
 	leads := local.Leader == local.MemberID && next != nil && t.Process.Minor.MovesLeader()
 	switch {
+	case t.hasLeft():
+		return v, false
 	case local.Answers != Yes || t.Cluster.Known != Yes:
 		v.why = "instance is being terminated, but the cluster does not answer: keeping etcd running"
 	case !listed:

@@ -80,7 +80,7 @@ func (t *turn) recoveryWaits() string {
 func (t *turn) replaceCluster() UpdateClaim {
 	old := t.Claim.Record
 	from := Restore{Cluster: t.Disk.Cluster, Kept: true}
-	c := UpdateClaim{Old: old, New: old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, t.newToken(), from, t.Disk.Cluster)}
+	c := UpdateClaim{Old: old, New: old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, t.newToken()+automatic, from, t.Disk.Cluster)}
 	for i := range t.Cluster.Remaining {
 		if m := &t.Cluster.Remaining[i]; m.Applied > 0 {
 			c.Same = append(c.Same, m.Address)

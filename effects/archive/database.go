@@ -26,6 +26,9 @@ var (
 	clusterBucket = []byte("cluster")
 )
 
+// appliedKey is in metaBucket.
+var appliedKey = []byte("consistent_index")
+
 // downgradeKey is in clusterBucket while a downgrade is enabled.
 var downgradeKey = []byte("downgrade")
 
@@ -268,6 +271,35 @@ func keyOf(record []byte) []byte {
 		return nil
 	}
 	return key
+}
+
+// ViewContents calls view with the contents of a database file, the raft index of the last entry
+// that it has applied, and the IDs of its leases. The records are valid until view returns.
+func ViewContents(path string, view func(c *Contents, applied uint64, leases map[int64]bool) error) error {
+	return viewFile(path, func(tx *bolt.Tx) error {
+		c, leases, applied := &Contents{Revision: 1, Records: map[string][]byte{}}, map[int64]bool{}, uint64(0)
+		if tx.Bucket(keyBucket) == nil { // a server that has failed at its start
+			return view(c, applied, leases)
+		}
+		c.Revision, c.AuthRevision = latest(tx), authRevision(tx)
+		eachRecord(tx, 0, c.Revision, func(_ int, k, v []byte) {
+			if key := keyOf(v); isDeletion(k) {
+				delete(c.Records, string(key))
+			} else if len(key) > 0 { // a restore with a higher revision adds a record without a key
+				c.Records[string(key)] = v
+			}
+		})
+		if meta := tx.Bucket(metaBucket); meta != nil && len(meta.Get(appliedKey)) == 8 {
+			applied = binary.BigEndian.Uint64(meta.Get(appliedKey))
+		}
+		if bucket := tx.Bucket(leaseBucket); bucket != nil {
+			_ = bucket.ForEach(func(k, _ []byte) error { // fails only if the function does
+				leases[int64(binary.BigEndian.Uint64(k))] = true //nolint:gosec // as it was written
+				return nil
+			})
+		}
+		return view(c, applied, leases)
+	})
 }
 
 // ReadKeys returns the keys with a prefix that a snapshot file has, in order.

@@ -304,12 +304,19 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 	return false, errUnproven
 }
 
+// passed is a folder that the search has passed over.
+type passed struct {
+	folder string
+	why    error
+}
+
 // found is what the search for the folder of a cluster has found.
 type found struct {
-	own    *end   // the folder that has the history of the cluster; nil: there is none
-	near   *end   // else the newest with a part of it: it may be damaged
-	newest string // of all folders with the ID of the cluster
-	reason error  // why the newest is not the one
+	own    *end     // the folder that has the history of the cluster; nil: there is none
+	near   *end     // else the newest with a part of it: it may be damaged
+	newest string   // of all folders with the ID of the cluster
+	reason error    // why the newest is not the one
+	others []passed // the folders that have another history, or may have
 }
 
 func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found, err error) {
@@ -336,6 +343,9 @@ func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found,
 		}
 		if f.reason == nil {
 			f.reason = err
+		}
+		if !errors.Is(err, ErrDamaged) { // the verification reports that
+			f.others = append(f.others, passed{folder, err})
 		}
 		if near && f.near == nil {
 			f.near = e

@@ -170,6 +170,11 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
+	if w.NoteFolders { // before the first object of the next folder, after which no search comes here
+		if err := noteFolders(ctx, w.Store, f.others); err != nil {
+			return fmt.Errorf("write to the store: %w", err)
+		}
+	}
 	switch {
 	case f.own != nil:
 	case f.reason == nil:

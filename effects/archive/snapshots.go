@@ -78,6 +78,8 @@ func (w *Writer) due(state State) (why, dir string) {
 	switch {
 	case w.facts.Since == 0 || state.Cluster != w.cluster || !w.sure:
 		return "", "" // it is not known yet where the events continue
+	case state.Final && state.Revision > kept.Revision && (kept.Name == "" || kept.Revision+1 < w.facts.Since):
+		return "the events cannot be restored without one", keptDir // the members with later ones may never finish
 	case state.Revision < w.facts.Revision:
 		return "", "" // others have written more after this server has stopped, or the cluster has lost revisions and continues in a new folder
 	case w.lost():

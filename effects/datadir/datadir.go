@@ -12,6 +12,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -52,7 +53,9 @@ func New(root string) (*Dir, error) {
 	if _, err := readDir(root); err != nil {
 		return nil, fmt.Errorf("cannot read the data directory: %w", err)
 	}
-	return newDir(root), nil
+	d := newDir(root)
+	_ = os.RemoveAll(filepath.Join(d.volume(), trashName)) // a deletion that a crash has interrupted
+	return d, nil
 }
 
 // Writable returns the reason why root cannot be written to. The daemon runs all the same: it can still report, leave the cluster and complete
@@ -148,13 +151,13 @@ func (d *Dir) Inspect() states.Disk {
 	disk.State, why = look(d.etcd, d.shared(), rec.Fresh)
 	kept, keptErr := readDir(filepath.Join(d.volume(), setAsideName))
 	disk.SetAside = len(kept) > 0
-	disk.Kept = d.ownWrites()
 	disk.Snapshot = newestSnapshot(filepath.Join(d.etcd, "member", "snap"))
 	if disk.State == states.DiskMember {
 		disk.Member, disk.Cluster = identityOf(d.etcd)
 		disk.Swapped = d.swapped(rec, disk.Member)
-		disk.Voters = rec.Voters
+		disk.Voters, disk.KnownVoters = rec.Voters, cmp.Or(rec.VoterIDs, rec.Voters)
 	}
+	disk.Kept = d.newestUnproven(disk.Cluster)
 	if disk.State == states.DiskMember && !disk.Minor.Known() {
 		disk.Version = dataVersion(d.etcd)
 	}
@@ -202,7 +205,8 @@ func (d *Dir) RecordStart(start states.StartEtcd) error {
 		if err := d.clearLeftover(); err != nil {
 			return err
 		}
-		rec.Joined, rec.Restored, rec.Token, rec.Member, rec.Voters = false, false, start.Token, "", ""
+		rec.Joined, rec.Restored, rec.Token, rec.Member = false, false, start.Token, ""
+		rec.Voters, rec.VoterIDs = "", ""
 	}
 	if start.Minor.Less(v3) && !rec.minor().Less(v3) {
 		if err := d.setDatabaseAside(); err != nil {
@@ -246,7 +250,8 @@ func (d *Dir) RecordJoined(voters string) error {
 		return err
 	}
 	old := rec
-	rec.Joined, rec.Restored, rec.Fresh, rec.Voters = true, false, false, voters
+	rec.Joined, rec.Restored, rec.Fresh = true, false, false
+	rec.Voters, rec.VoterIDs = states.ParseVoters(voters).Instances(), voters
 	if rec.Member, err = d.mark(); err != nil || rec == old {
 		return err
 	}

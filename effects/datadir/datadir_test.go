@@ -150,7 +150,7 @@ func TestRecord_SurvivesDaemon(t *testing.T) {
 	must(t, d.RecordStart(restart))
 
 	got := open(t, root).Inspect()
-	want := states.Disk{State: states.DiskMember, Minor: restart.Minor, Name: "i-1", Address: "10.0.0.1", Own: true, Joined: true, Voters: "i-a i-b i-c"}
+	want := states.Disk{State: states.DiskMember, Minor: restart.Minor, Name: "i-1", Address: "10.0.0.1", Own: true, Joined: true, Voters: "i-a i-b i-c", KnownVoters: "i-a i-b i-c"}
 	if got != want {
 		t.Fatalf("got %+v, want %+v", got, want)
 	}

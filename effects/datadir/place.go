@@ -21,17 +21,15 @@ func (d *Dir) RestoreDir() (string, error) {
 	return dir, explain(os.Mkdir(dir, 0o700))
 }
 
-// KeptDatabase returns the newest database of a cluster that was set aside for good.
+// KeptDatabase returns the newest database of a cluster that was set aside or kept.
 func (d *Dir) KeptDatabase(cluster uint64) (string, error) {
-	kept, err := filepath.Glob(filepath.Join(d.volume(), keptName, "*"))
+	list, err := d.ListAside()
 	if err != nil {
 		return "", err
 	}
-	for _, dir := range slices.Backward(kept) { // their names begin with the time
-		for _, data := range []string{filepath.Join(dir, "etcd"), dir} { // dir: see dataPath
-			if _, id := identityOf(data); id == cluster {
-				return filepath.Join(data, "member", "snap", "db"), nil
-			}
+	for _, a := range slices.Backward(list) {
+		if a.Cluster == cluster {
+			return filepath.Join(EtcdDirIn(d.AsidePath(a)), "member", "snap", "db"), nil
 		}
 	}
 	return "", fmt.Errorf("this instance has no data of cluster %x in %s", cluster, filepath.Join(d.volume(), keptName))

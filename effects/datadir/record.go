@@ -29,11 +29,13 @@ type record struct {
 	// Restored says that the data was restored for a new cluster, and was not yet seen as that of a voter.
 	Restored bool `json:"restored,omitempty"`
 	// Member is the ID of the member on this disk, and Voters are the instances of its cluster's voters, once it is one.
-	Member  string `json:"member,omitempty"`
-	Voters  string `json:"voters,omitempty"`   // with spaces between them
-	Fresh   bool   `json:"fresh,omitempty"`    // the last start was on an empty directory
-	Token   string `json:"token,omitempty"`    // --initial-cluster-token
-	PeerTLS bool   `json:"peer_tls,omitempty"` // its peer URL is https
+	Member string `json:"member,omitempty"`
+	Voters string `json:"voters,omitempty"` // with spaces between them
+	// VoterIDs are the voters with their member IDs. A daemon that does not know the field drops it.
+	VoterIDs string `json:"voter_ids,omitempty"`
+	Fresh    bool   `json:"fresh,omitempty"`    // the last start was on an empty directory
+	Token    string `json:"token,omitempty"`    // --initial-cluster-token
+	PeerTLS  bool   `json:"peer_tls,omitempty"` // its peer URL is https
 	// Authority says that its certificates come from the cluster's key in KMS.
 	Authority bool   `json:"authority,omitempty"`
 	Boot      string `json:"boot,omitempty"` // boot ID of the machine when it was last started

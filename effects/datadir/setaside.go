@@ -24,6 +24,10 @@ const (
 func (d *Dir) SetAside(why string, keep bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	return d.setAside(why, keep)
+}
+
+func (d *Dir) setAside(why string, keep bool) error {
 	data := d.dataPath()
 	if !exists(data) {
 		return nil
@@ -75,56 +79,6 @@ func (d *Dir) setDatabaseAside() error {
 	return errors.Join(syncDir(dir), syncDir(filepath.Dir(dir)), syncDir(snap))
 }
 
-// ForgetSetAside deletes the data that was set aside and is provably that of this instance. Everything
-// else may be the last copy of something, and moves to kept/, for an operator to decide.
-func (d *Dir) ForgetSetAside() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	dir := filepath.Join(d.volume(), setAsideName)
-	entries, err := readDir(dir)
-	if err != nil {
-		return err
-	}
-	rec, err := d.readRecord()
-	if err != nil && !errors.Is(err, errDamaged) {
-		return err
-	}
-	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
-		// Only setDatabaseAside moves a database alone.
-		empty, _ := holdsOnly(path, "db")
-		if old, _ := readRecordOf(path); empty || old.Name != "" && old.Name == rec.Name {
-			err = os.RemoveAll(path)
-		} else {
-			err = d.keep(path)
-		}
-		if err != nil {
-			return fmt.Errorf("cannot delete data that was set aside: %w", explain(err))
-		}
-	}
-	return nil
-}
-
-// ownWrites returns the newest directory in kept/ that was kept for [states.OwnWrites].
-func (d *Dir) ownWrites() (newest string) {
-	entries, _ := readDir(filepath.Join(d.volume(), keptName))
-	for _, e := range entries { // their names begin with the time
-		if strings.Contains(e.Name(), slug(states.OwnWrites)) {
-			newest = e.Name()
-		}
-	}
-	return newest
-}
-
-// keep moves data that was set aside to kept/, where it is never deleted.
-func (d *Dir) keep(path string) error {
-	parent := filepath.Join(d.volume(), keptName)
-	if err := os.MkdirAll(parent, 0o700); err != nil {
-		return err
-	}
-	return os.Rename(path, filepath.Join(parent, filepath.Base(path)))
-}
-
 // dataPath returns the directory that moves when the data is set aside.
 func (d *Dir) dataPath() string {
 	if d.shared() {
@@ -144,13 +98,17 @@ func (d *Dir) makeAside(parent, why string) (string, error) {
 		if n > 1 {
 			dir += "-" + strconv.Itoa(n)
 		}
+		if exists(filepath.Join(d.volume(), keptName, filepath.Base(dir))) || exists(filepath.Join(d.volume(), setAsideName, filepath.Base(dir))) {
+			continue // a directory keeps its name when it moves to kept/
+		}
 		if err := os.Mkdir(dir, 0o700); !errors.Is(err, fs.ErrExist) {
 			return dir, err
 		}
 	}
 }
 
-// clearLeftover deletes the files of a start that failed.
+// clearLeftover removes the files of a start that failed. They look like those of a member that has
+// lost its log, so a database with keys is only set aside.
 func (d *Dir) clearLeftover() error {
 	data := d.dataPath()
 	if !exists(data) {
@@ -159,7 +117,10 @@ func (d *Dir) clearLeftover() error {
 	if err := d.refuseWhileServed(); err != nil {
 		return err
 	}
-	return explain(os.RemoveAll(data))
+	if hasKeys(filepath.Join(d.etcd, "member", "snap", "db")) {
+		return d.setAside("database without a log", false)
+	}
+	return d.discard(data, states.NoContent)
 }
 
 // refuseWhileServed returns an error while a server has the database open. The kernel answers that reliably, without process IDs: a server holds a

@@ -1,6 +1,9 @@
 package datadir
 
 import (
+	"errors"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -32,4 +35,24 @@ func DatabaseVersion(path string) (minor states.MinorVersion) {
 		return nil
 	})
 	return minor
+}
+
+// hasKeys reports whether a database has a key. One that cannot be opened may have.
+func hasKeys(path string) (has bool) {
+	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return false
+	}
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: 50 * time.Millisecond})
+	if err != nil {
+		return true
+	}
+	defer db.Close()
+	_ = db.View(func(tx *bbolt.Tx) error { // fails only if the database is closed
+		if keys := tx.Bucket([]byte("key")); keys != nil {
+			first, _ := keys.Cursor().First()
+			has = first != nil
+		}
+		return nil
+	})
+	return has
 }

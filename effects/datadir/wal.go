@@ -2,7 +2,11 @@ package datadir
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -12,6 +16,125 @@ import (
 
 // longestMetadata is more than the first records of a log file have.
 const longestMetadata = 1 << 10
+
+// The types of records (storage/wal/wal.go).
+const (
+	metadataRecord = 1
+	entryRecord    = 2
+	checksumRecord = 4
+	snapshotRecord = 5
+)
+
+// Log is the end of a write-ahead log.
+type Log struct {
+	// Requests are the data of the entries after an index, committed or not, in order. Entries that
+	// change the membership, or begin a term, have none.
+	Requests [][]byte
+	// Incomplete is set if the log refers to entries after that index, and does not contain them.
+	Incomplete bool
+
+	after, snapshot uint64
+	checksum        uint32
+	torn            bool // entries are missing between the index and those that follow
+}
+
+// ReadLog reads the entries after an index from the log in etcd's data directory. With an error it
+// returns those before the damage.
+func ReadLog(etcd string, after uint64) (*Log, error) {
+	l := &Log{after: after}
+	files, err := filepath.Glob(filepath.Join(etcd, "member", "wal", "*.wal"))
+	for i := 0; err == nil && i < len(files); i++ {
+		if err = l.readFile(files[i]); err != nil {
+			err = fmt.Errorf("%s: %w", filepath.Base(files[i]), err)
+		}
+	}
+	l.Incomplete = l.torn || l.snapshot > after+uint64(len(l.Requests))
+	return l, err
+}
+
+func (l *Log) readFile(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	in := bufio.NewReaderSize(file, 1<<20)
+	for first := true; ; first = false {
+		record, err := readRecordOfLog(in, uint64(info.Size())) //nolint:gosec // not negative
+		switch {
+		case !first && errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case !first && len(record) == 0:
+			return onlyZeros(in) // etcd allocates 64 MB in advance
+		}
+		if err := l.add(record); err != nil {
+			return err
+		}
+	}
+}
+
+// onlyZeros distinguishes the end of a log from a block of zeros in its middle.
+func onlyZeros(in io.Reader) error {
+	block := make([]byte, 1<<20)
+	for {
+		n, err := in.Read(block)
+		switch {
+		case bytes.Count(block[:n], []byte{0}) != n:
+			return errors.New("records follow a block of zeros")
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+}
+
+// add adds a walpb.Record{type = 1, crc = 2, data = 3}. Its checksum covers the data of all records
+// up to it, also those of earlier files.
+func (l *Log) add(record []byte) error {
+	kind, _ := field(record, 1)
+	sum, _ := field(record, 2)
+	_, data := field(record, 3)
+	if kind == checksumRecord && l.checksum == 0 { // the files before the first one were purged
+		l.checksum = uint32(sum) //nolint:gosec // as it was written
+	}
+	if l.checksum = crc32.Update(l.checksum, crc32.MakeTable(crc32.Castagnoli), data); kind == 0 || uint64(l.checksum) != sum {
+		return errors.New("a record has a wrong checksum")
+	}
+	switch kind {
+	case snapshotRecord: // walpb.Snapshot{index = 1}
+		index, _ := field(data, 1)
+		l.snapshot = max(l.snapshot, index)
+	case entryRecord:
+		l.addEntry(data)
+	}
+	return nil
+}
+
+// addEntry adds a raftpb.Entry{type = 1, index = 3, data = 4}. An entry replaces those from its
+// index on, which an earlier leader could not commit.
+func (l *Log) addEntry(entry []byte) {
+	index, _ := field(entry, 3)
+	kind, _ := field(entry, 1)
+	_, request := field(entry, 4)
+	if kind != 0 {
+		request = nil
+	}
+	switch {
+	case index <= l.after:
+		l.Requests, l.torn = l.Requests[:0], false
+	case index-l.after-1 > uint64(len(l.Requests)):
+		l.torn = true
+	default:
+		l.Requests = append(l.Requests[:index-l.after-1], request)
+	}
+}
 
 // identityOf returns the IDs of the member whose data this is, and of its cluster; 0 if they cannot
 // be read. Every file of the log begins with a checksum, and a record of type 1 that contains
@@ -28,11 +151,11 @@ func identityOf(etcd string) (member, cluster uint64) {
 	defer file.Close()
 	in := bufio.NewReaderSize(file, longestMetadata)
 	for range 2 {
-		record, err := readRecordOfLog(in)
+		record, err := readRecordOfLog(in, longestMetadata)
 		if err != nil {
 			return 0, 0
 		}
-		if kind, _ := field(record, 1); kind == 1 {
+		if kind, _ := field(record, 1); kind == metadataRecord {
 			_, metadata := field(record, 3)
 			member, _ = field(metadata, 1)
 			cluster, _ = field(metadata, 2)
@@ -44,7 +167,7 @@ func identityOf(etcd string) (member, cluster uint64) {
 
 // readRecordOfLog reads a walpb.Record. Before it is its length in 56 bits, and how much follows it to align the next one (storage/wal/encoder.go
 // encodeFrameSize).
-func readRecordOfLog(in io.Reader) ([]byte, error) {
+func readRecordOfLog(in io.Reader, longest uint64) ([]byte, error) {
 	var frame uint64
 	if err := binary.Read(in, binary.LittleEndian, &frame); err != nil {
 		return nil, err
@@ -53,7 +176,7 @@ func readRecordOfLog(in io.Reader) ([]byte, error) {
 	if frame>>63 == 1 {
 		padding = frame >> 56 & 7
 	}
-	if length+padding > longestMetadata {
+	if length+padding > longest {
 		return nil, io.ErrUnexpectedEOF
 	}
 	record := make([]byte, length+padding)

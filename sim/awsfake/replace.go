@@ -80,9 +80,24 @@ func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 			ready++
 		}
 		if ready < low {
+			c.makeRoom(g, at)
 			return
 		}
 		c.leaveService(i, at, "User initiated (replaced)")
+		c.scheduleGroup(g.Name, at)
+	}
+}
+
+// makeRoom terminates an unhealthy instance that takes the room of the next replacement, once all
+// earlier replacements are in service. That does not lower the healthy share. AWS does not document
+// this case; without it, a group would never replace two such instances.
+func (c *Cloud) makeRoom(g *Group, at time.Time) {
+	_, high := g.room()
+	active := c.active(g)
+	pending := slices.ContainsFunc(active, func(i *Instance) bool { return i.Lifecycle != "InService" })
+	unhealthy := slices.IndexFunc(active, func(i *Instance) bool { return i.outgoing && i.Health != "Healthy" })
+	if full := len(active) >= max(high, g.Desired+1); full && !pending && unhealthy >= 0 && len(c.stay(g)) < g.Desired {
+		c.leaveService(active[unhealthy], at, "Server initiated (unhealthy)")
 		c.scheduleGroup(g.Name, at)
 	}
 }

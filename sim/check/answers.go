@@ -92,7 +92,7 @@ func knowsAfter(c *Command) error {
 	d := c.daemon
 	if c.added() {
 		if d.join.at == 0 || !d.relies() && !d.join.answered {
-			if !d.excuses(noLocksWhileFull, !c.served().GrantsLocks()) {
+			if !d.excuses(noLocksWhileFull, !c.served().GrantsLocks()) && !d.wasPaused() {
 				return fmt.Errorf("%s adds itself, but has no answer that it holds the join lock", d.node)
 			}
 		}

@@ -67,6 +67,7 @@ type instance struct {
 	healthy   bool          // its member was healthy at the last event
 	since     time.Duration // when that changed
 	idleSince time.Duration // since when its server runs and does nothing for its cluster; zero if it does
+	signalled time.Duration // when its server was last asked to stop
 	capacity  capacity
 	repeats   *plan.Random // which commands are repeated
 }

@@ -144,8 +144,8 @@ func (q *Quiet) rests(n *world.Node) bool {
 	if id != c.ID() || listing(c, member) == unlisted || q.world.Time().Sub(n.Etcd.Process().Inspect().Exited) <= maxRest {
 		return false
 	}
-	name := n.Etcd.Disk().Inspect().Name
-	return !q.check.excuses(foreignDataWaits, name != "" && name != n.ID && !c.HasQuorum())
+	disk := n.Etcd.Disk().Inspect()
+	return !q.check.excuses(foreignDataWaits, (disk.Swapped || disk.Name != "" && disk.Name != n.ID) && !c.HasQuorum())
 }
 
 // finishesUpgrade is L5, from the moment when nothing but the upgrade is left to do. A halt ends the upgrade.

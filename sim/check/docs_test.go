@@ -13,6 +13,15 @@ func TestChecks_AreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, table, _ := strings.Cut(string(page), "\n## Invariants\n")
+	table, excuses, _ := strings.Cut(table, "\n## Excuses\n")
+	for _, e := range allExcuses {
+		if row := "| " + e.invariant + " | " + e.when + " |\n"; !strings.Contains(excuses, row) {
+			t.Errorf("docs/rules.md lacks this excuse:\n%s", row)
+		}
+	}
+	if rows := strings.Count(excuses, "\n| ") - 1; rows != len(allExcuses) {
+		t.Errorf("docs/rules.md has %d excuses, want %d", rows, len(allExcuses))
+	}
 	for i := range checks {
 		if row := "| " + checks[i].ID + " | " + checks[i].Says + " |\n"; !strings.Contains(table, row) {
 			t.Errorf("docs/rules.md lacks this row:\n%s", row)

@@ -2,11 +2,15 @@ package check
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // locks are the locks of a cluster, and who holds the join lock.
@@ -80,7 +84,7 @@ func (c *Command) changesOwn(what string, keyBefore, keyAfter effects.EtcdKey) e
 	switch owner := c.daemon.world.Node(before); {
 	case before == after:
 		return nil
-	case before != "" && before != n.ID && (owner == nil || !owner.Terminated):
+	case before != "" && before != n.ID && (owner == nil || !isTerminated(owner) && !c.isDiscarded(owner)):
 		return fmt.Errorf("%s takes or releases the %s of %s, whose instance is not terminated", n, what, before)
 	case after != "" && after != n.ID:
 		return fmt.Errorf("%s takes the %s for %s", n, what, after)
@@ -88,12 +92,25 @@ func (c *Command) changesOwn(what string, keyBefore, keyAfter effects.EtcdKey) e
 	return nil
 }
 
+// isTerminated asks AWS, because a node notices its termination up to a second later if it is stopped.
+func isTerminated(n *world.Node) bool {
+	in, ok := n.World.Cloud.Instance(n.ID)
+	return !ok || in.State == awsfake.ShuttingDown || in.State == awsfake.Terminated
+}
+
+// isDiscarded reports whether an instance is no member any more, and its group will terminate it.
+func (c *Command) isDiscarded(n *world.Node) bool {
+	in, _ := n.World.Cloud.Instance(n.ID)
+	member := slices.ContainsFunc(c.before.members, func(m states.Member) bool { return m.Name == n.ID })
+	return !member && (in.Health != "Healthy" || strings.HasPrefix(in.Lifecycle, "Terminat"))
+}
+
 // waitsForUpgrade is C4 for removals and replacements.
 func waitsForUpgrade(c *Command) error {
-	if m := c.removesOther(); m != nil {
+	if m := c.removesOther(); m != nil && m.ID != effects.ParseUpgrade(c.before.locks.upgrade).Member {
 		return c.daemon.underUpgradeLock("removes member "+m.Key(), 0)
 	}
-	if c.replaces() {
+	if c.replaces() && c.instance != effects.ParseUpgrade(c.before.locks.upgrade).Owner {
 		return c.daemon.underUpgradeLock("replaces "+c.instance, 0)
 	}
 	return nil

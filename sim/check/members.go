@@ -32,7 +32,7 @@ func sparesOthers(c *Command) error {
 	d := c.daemon
 	if m := c.removesOther(); m != nil && !c.outvoted(m) {
 		for _, in := range d.world.Cloud.Instances() {
-			if (in.ID == m.Name || m.Name == "" && in.PrivateIP == m.Address) && in.State == awsfake.Running && strings.HasPrefix(in.Lifecycle, "InService") {
+			if (in.ID == m.Name || m.Name == "" && in.PrivateIP == m.Address) && in.State == awsfake.Running && strings.HasPrefix(in.Lifecycle, "InService") && in.Health == "Healthy" {
 				return fmt.Errorf("%s removes member %x, whose instance %s runs in the group", d.node, m.ID, in.ID)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/archiver"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
@@ -54,6 +55,7 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 func (p checkedProcess) Stop() error {
 	d := p.daemon
 	c := &Command{daemon: d, name: stopEtcd}
+	defer func() { d.seen.signalled = d.world.Now }()
 	if d.process.Stopping { // the daemon was asked to stop, so this is not its decision
 		defer d.world.Faults.Command(d.process, stopEtcd)()
 		return p.Process.Stop()
@@ -85,6 +87,25 @@ func (p checkedDisk) SetAside(why string, keep bool) error {
 
 func (p checkedDisk) ForgetSetAside() error {
 	return (&Command{daemon: p.daemon, name: forgetAside}).run(p.Disk.ForgetSetAside)
+}
+
+type checkedAside struct {
+	archiver.AsideData
+	check   *Checker
+	process *world.Daemon
+}
+
+// Aside implements [world.AsideChecks].
+func (c *Checker) Aside(p *world.Daemon, port archiver.AsideData) archiver.AsideData {
+	return checkedAside{port, c, p}
+}
+
+func (p checkedAside) Discard(d states.AsideData, proof states.Proof) error {
+	return (&Command{daemon: p.check.daemons[p.process], name: forgetAside}).run(func() error { return p.AsideData.Discard(d, proof) })
+}
+
+func (p checkedAside) Keep(d states.AsideData) error {
+	return (&Command{daemon: p.check.daemons[p.process], name: "keep data"}).run(func() error { return p.AsideData.Keep(d) })
 }
 
 func (p checkedDisk) RecordStart(s states.StartEtcd) error {

@@ -70,7 +70,7 @@ func (c *Command) mayTakeQuorum() bool {
 	if c.name == stopEtcd {
 		return d.excuses(clusterEndsWithGroup, d.endsWithGroup()) || d.wasPaused() || d.excuses(otherFailedJustNow, d.othersFailed())
 	}
-	return d.excuses(noLearners, c.name == addMember && !c.learner && len(c.before.members) == 1)
+	return d.excuses(decidedBeforePause, d.process.Slept != c.before.slept) || d.excuses(noLearners, c.name == addMember && !c.learner && len(c.before.members) == 1)
 }
 
 // endsWithGroup reports whether the cluster ends with its group: then each instance stops its server, and archives what that has.
@@ -78,11 +78,12 @@ func (d *daemon) endsWithGroup() bool {
 	return ending(d.node) && d.seen.capacity.couldBe(0, d.world.Now) && !d.world.HasMoved(d.world.Served())
 }
 
-// othersFailed reports whether the server of another instance failed since the daemon looked at it for the last time.
+// othersFailed reports whether the server of another instance failed, or was asked to stop, since the daemon looked at it for the last time.
 func (d *daemon) othersFailed() bool {
 	return slices.ContainsFunc(d.world.Nodes, func(other *world.Node) bool {
 		seen := d.check.instance(other)
-		return other != d.node && !seen.healthy && d.world.Now-seen.since < gateAge
+		failed := !seen.healthy && d.world.Now-seen.since < gateAge
+		return other != d.node && (failed || seen.signalled > 0 && d.world.Now-seen.signalled < gateAge)
 	})
 }
 
@@ -90,7 +91,7 @@ func (d *daemon) othersFailed() bool {
 // their deadlines.
 const healthAge = 30 * time.Second
 
-// replacesOnlyUnhealthy is C1 for the replacement of an instance, which destroys its data: all other voters are healthy.
+// replacesOnlyUnhealthy is C1 for the replacement of an instance, which destroys its data: the other healthy voters are a quorum.
 func replacesOnlyUnhealthy(c *Command) error {
 	if !c.replaces() {
 		return nil
@@ -110,8 +111,8 @@ func replacesOnlyUnhealthy(c *Command) error {
 			}
 		}
 	}
-	if healthy < voters-1 && !d.excuses(otherFailedJustNow, healthy+recently >= voters-1) && !d.wasPaused() {
-		return fmt.Errorf("%s replaces %s, although only %d of %d other voters are healthy", d.node, c.instance, healthy, voters-1)
+	if need := states.Quorum(voters); healthy < need && !d.excuses(otherFailedJustNow, healthy+recently >= need) && !d.wasPaused() {
+		return fmt.Errorf("%s replaces %s, although only %d others of %d voters are healthy", d.node, c.instance, healthy, voters)
 	}
 	return nil
 }

@@ -59,11 +59,16 @@ const (
 func (n *Node) Contents(see func(Place, Content)) {
 	for place, list := range [...][]*disk{InUse: {n.disk}, SetAside: n.aside, Kept: n.kept} {
 		for _, d := range list {
-			if h, revision, ok := n.read(d); ok {
-				see(Place(place), Content{h.v2, h.value(LedgerKey, revision)})
+			if content, ok := n.content(d); ok {
+				see(Place(place), content)
 			}
 		}
 	}
+}
+
+func (n *Node) content(d *disk) (Content, bool) {
+	h, revision, ok := n.read(d)
+	return Content{h.v2, h.value(LedgerKey, revision)}, ok
 }
 
 // read returns the history in a data directory, and up to which revision it can be read.

@@ -31,8 +31,9 @@ type Data struct {
 
 // Value is the value of a key.
 type Value struct {
-	Text  string
-	Lease int64
+	Text     string
+	Lease    int64
+	Revision int64 // that has written it
 }
 
 // ReadSnapshot reads the file of a snapshot.
@@ -95,9 +96,9 @@ func (d *disk) written() uint64 {
 	return d.index
 }
 
-// Kept returns the newest data of a cluster that was set aside for good on the instance.
+// Kept returns the newest data of a cluster that was set aside on the instance.
 func (n *Node) Kept(cluster uint64) (*Data, error) {
-	for _, d := range slices.Backward(n.kept) {
+	for _, d := range slices.Backward(n.allAside()) {
 		if d.state == states.DiskMember && d.damage == intact && d.cluster.id == cluster {
 			return d.cluster.data(d.cluster.revisionAt(d.written())), nil
 		}

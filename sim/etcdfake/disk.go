@@ -2,6 +2,7 @@ package etcdfake
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -26,6 +27,8 @@ type disk struct {
 	wrong    int             // its database has other data than the cluster has written; the same number is the same data, and 0 the right one
 	late     *late           // after that log: entries that its leader could not commit
 
+	asideAs states.AsideData // its name and review, once it is set aside
+
 	encryption states.Encryption // of the server that ran last
 	keyed      bool              // that server had an authority key
 
@@ -49,6 +52,7 @@ func (v diskView) Inspect() states.Disk {
 	s := states.Disk{Snapshot: d.snapshot, State: d.state, Minor: d.minor, Name: d.name, Address: d.address, Joined: d.joined, Own: d.name != "" && d.boot == v.boot(), SetAside: len(v.aside) > 0, Encryption: d.encryption}
 	if d.state == states.DiskMember {
 		s.Cluster, s.Member, s.Swapped, s.Voters = d.cluster.id, d.member, d.swapped(), d.voters
+		s.KnownVoters = d.known
 	}
 	if v.Key != "" && !d.keyed && d.state == states.DiskMember {
 		s.Encryption = states.Unencrypted
@@ -82,6 +86,11 @@ func (v diskView) SetAside(_ string, keep bool) error {
 	case v.proc != nil:
 		return errors.New("a server runs on this data")
 	case v.disk.state != states.DiskEmpty:
+		v.asides++
+		v.disk.asideAs = states.AsideData{Name: fmt.Sprintf("data-%03d", v.asides), Kept: keep}
+		if v.disk.state == states.DiskMember {
+			v.disk.asideAs.Cluster = v.disk.cluster.id
+		}
 		if keep {
 			v.kept = append(v.kept, v.disk)
 		} else {
@@ -120,16 +129,17 @@ func (v diskView) RecordStart(start states.StartEtcd) error {
 	d.boot = v.boot()
 	d.minor, d.name, d.address = start.Minor, start.Name, start.Address
 	if d.state == states.DiskEmpty {
-		d.joined, d.recorded, d.voters = false, 0, ""
+		d.joined, d.recorded, d.voters, d.known = false, 0, "", ""
 	}
 	return nil
 }
 
 func (v diskView) RecordJoined(voters string) error {
 	d := v.disk
-	if v.DiskError == nil && (!d.joined || d.recorded != d.member || d.voters != voters) {
+	if v.DiskError == nil && (!d.joined || d.recorded != d.member || d.known != voters) {
 		d.earlier = d.record
-		d.joined, d.recorded, d.voters, d.unmarked = true, d.member, voters, false
+		d.joined, d.recorded, d.unmarked = true, d.member, false
+		d.voters, d.known = states.ParseVoters(voters).Instances(), voters
 	}
 	return v.DiskError
 }

@@ -64,7 +64,7 @@ func Apply(keys map[string]Value, events []*mvccpb.Event) {
 		if e.GetType() == mvccpb.Event_DELETE {
 			delete(keys, string(kv.GetKey()))
 		} else {
-			keys[string(kv.GetKey())] = Value{string(kv.GetValue()), kv.GetLease()}
+			keys[string(kv.GetKey())] = Value{string(kv.GetValue()), kv.GetLease(), kv.GetModRevision()}
 		}
 	}
 }

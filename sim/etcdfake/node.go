@@ -29,7 +29,8 @@ type Node struct {
 	disk   *disk
 	aside  []*disk
 	kept   []*disk        // that are not deleted when the member has joined again
-	former *disk          // what was deleted last: somebody can have a copy
+	asides int            // how often data was set aside
+	former *disk          // what was reviewed last: somebody can have a copy
 	proc   *process       // nil if none runs
 	last   states.Process // what Inspect answers
 	off    bool

@@ -9,6 +9,7 @@ type record struct {
 	joined        bool
 	recorded      uint64 // member ID; 0 until it is a voter
 	voters        string // the instances that are voters, with spaces between them
+	known         string // the same with their member IDs
 	boot          boot   // the boot in which a server was last started
 }
 

@@ -35,7 +35,7 @@ var commands = slices.Concat(ChangesOfAWS, []string{
 	"add member", "update member", "remove member", "promote member", "move leader", "advance log", "defragment", "disarm", "start etcd", "stop etcd",
 	"take " + effects.UpgradeLockKey, "release " + effects.UpgradeLockKey, "take " + effects.UpgradeHaltKey, "release " + effects.UpgradeHaltKey,
 	"take " + effects.HistoryKey,
-	"set data aside", "delete what was set aside", "record start", "record joined", "restore data",
+	"set data aside", "delete what was set aside", "keep data", "record start", "record joined", "restore data",
 })
 
 // pausable is where a daemon can be paused: at its questions and before its commands. Between a command and its call it decides nothing.

@@ -316,7 +316,7 @@ func (f *Injector) Remove(n, other *world.Node) error {
 	client := &effects.AutoAPI{V2: n.Etcd.EtcdV2(), V3: n.Etcd.Etcd(), ClusterVersion: n.Etcd.ClusterVersion}
 	f.byHand = true
 	defer func() { f.byHand = false }()
-	return client.RemoveMember(context.Background(), []string{"http://" + n.Address + ":2379"}, member)
+	return client.RemoveMember(context.Background(), []string{"http://" + n.Address + ":2379", "https://" + n.Address + ":2379"}, member)
 }
 
 func drawOther(f *Injector, s *plan.Random, e *plan.Fault) bool {

@@ -243,6 +243,47 @@ func (c *Client) Newest(ctx context.Context, keys []string) (list []*mvccpb.KeyV
 	return list, err
 }
 
+// Pages of a range. The first is small, because a caller may only ask whether a revision exists.
+// etcd counts all remaining keys for each page, so small pages make a long range quadratic.
+const (
+	rangeBytes = 8 << 20
+	rangeKeys  = 20_000
+)
+
+// Range implements [archive.Past].
+func (c *Client) Range(ctx context.Context, revision int64, each func(*mvccpb.KeyValue) bool) error {
+	for from, limit := "\x00", 1; ; {
+		page, err := c.page(ctx, from, revision, limit)
+		if err != nil {
+			return err
+		}
+		size := 1
+		for _, kv := range page.Kvs {
+			if !each(kv) {
+				return nil
+			}
+			from, size = string(kv.GetKey())+"\x00", size+len(kv.GetKey())+len(kv.GetValue())
+		}
+		if !page.More {
+			return nil
+		}
+		limit = max(1, min(rangeKeys, 4*limit, limit*(rangeBytes/size+1)/2))
+	}
+}
+
+func (c *Client) page(ctx context.Context, from string, revision int64, limit int) (page *clientv3.GetResponse, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	err = c.use(ctx, func(m *member) error {
+		page, err = m.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithRev(revision), clientv3.WithLimit(int64(limit)))
+		if errors.Is(err, rpctypes.ErrCompacted) {
+			return archive.ErrCompacted
+		}
+		return cmp.Or(err, m.check((*pb.RangeResponse)(page).GetHeader()))
+	})
+	return page, err
+}
+
 // Keys returns the keys with a prefix.
 func (c *Client) Keys(ctx context.Context, prefix string) (list []*mvccpb.KeyValue, err error) {
 	err = c.use(ctx, func(m *member) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/kept"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -98,6 +99,7 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 			return stopped, func() { _ = stopped.Close() }, nil
 		},
 		Data:    etcdutl.Databases{Dir: dir, Program: etcdutl.Path(c.EtcdDir), PeerPort: c.PeerPort, PeerTLS: c.TLS.Peers.Cert != ""},
+		Aside:   kept.Data{Dir: dir, Program: "/proc/self/exe", Flags: func(endpoint string) []string { return etcdArguments(c, endpoint) }},
 		Servers: c.Servers,
 		Verify: func(ctx context.Context, endpoint string) error {
 			return verifyApart(ctx, "/proc/self/exe", VerifyArguments(c, endpoint))
@@ -141,12 +143,17 @@ func verifyApart(ctx context.Context, program string, arguments []string) error 
 
 // VerifyArguments returns the command line with which the daemon verifies the archive.
 func VerifyArguments(c *config.Config, endpoint string) []string {
-	args := []string{"archive", "verify", "--repair", "--endpoints=" + endpoint, "--spool-dir=" + c.DataDir}
+	return slices.Concat([]string{"archive", "verify", "--repair"}, etcdArguments(c, endpoint), []string{c.Archive})
+}
+
+// etcdArguments returns the flags with which a command connects to a member as the daemon does.
+func etcdArguments(c *config.Config, endpoint string) []string {
+	args := []string{"--endpoints=" + endpoint, "--spool-dir=" + c.DataDir}
 	if t := &c.TLS; t.Clients.CA != "" {
 		files := t.Agent()
 		args = append(args, "--cacert="+files.CA, "--cert="+files.Cert, "--key="+files.Key, "--tls-server-name="+t.ServerName)
 	}
-	return append(args, c.Archive)
+	return args
 }
 
 // besideTurns is the port [archiver.Beside].

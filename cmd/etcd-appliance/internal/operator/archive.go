@@ -63,7 +63,7 @@ func (e *EtcdFlags) Named() bool {
 	if len(e.endpoints) > 0 {
 		return true
 	}
-	c, err := daemonHere()
+	c, err := DaemonHere()
 	if err == nil {
 		_, err = memberHere(&c)
 	}
@@ -148,8 +148,8 @@ func clientTLS(files tlsfiles.Files, name string) (*tls.Config, error) {
 	return identity.Client(name), nil
 }
 
-// daemonHere reads the settings of the daemon of this instance, for commands that get none.
-func daemonHere() (config.Config, error) {
+// DaemonHere reads the settings of the daemon of this instance, for commands that get none.
+func DaemonHere() (config.Config, error) {
 	var daemon config.Loader
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	daemon.AddSettings(flags, []config.Usage{{"config", ""}})
@@ -159,7 +159,7 @@ func daemonHere() (config.Config, error) {
 // connectHere selects the member of this instance, with the certificates of its daemon unless others
 // are given, and returns the ID of its cluster.
 func (e *EtcdFlags) connectHere(to *etcdclient.Config) (cluster uint64, err error) {
-	c, err := daemonHere()
+	c, err := DaemonHere()
 	if err != nil {
 		return 0, err
 	}
@@ -183,7 +183,7 @@ func OpenArchive(ctx context.Context, args []string) (*archive.Bucket, error) {
 	if len(args) > 0 {
 		return connect.Archive(ctx, args[0])
 	}
-	c, err := daemonHere()
+	c, err := DaemonHere()
 	if err != nil {
 		return nil, err
 	}

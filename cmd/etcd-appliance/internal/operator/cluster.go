@@ -18,7 +18,7 @@ func ClusterHere(c *config.Config) archive.Etcd {
 
 // ClusterOf returns the cluster of the archive that [OpenArchive] opens, if it is that of this instance.
 func ClusterOf(args []string) archive.Etcd {
-	c, err := daemonHere()
+	c, err := DaemonHere()
 	if len(args) > 0 || err != nil {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -408,7 +409,7 @@ func (s *Seen) v2() Check {
 	case !slices.ContainsFunc(s.Members, func(m Member) bool { return m.V2Keys != states.No }):
 		return pass("v2 data", "the v2 API of every member lists no keys")
 	}
-	return warn("v2 data", "check with the tools of etcd 3.5: docs/upgrading.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(s.V2Err, errNoSnapshot))
+	return warn("v2 data", "check with the tools of etcd 3.5: docs/upgrading.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(s.V2Err, datadir.ErrNoSnapshot))
 }
 
 func (s *Seen) locks() []Check {

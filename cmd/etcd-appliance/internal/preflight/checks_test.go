@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -109,7 +110,7 @@ var goldenCases = []struct {
 	{"authentication unknown", func(s *Seen) { s.Auth, s.AuthErr = states.Unknown, errors.New("timed out") }},
 	{"v2 keys", func(s *Seen) { s.Members[1].V2Keys = states.Yes }},
 	{"v2 keys in the snapshot", func(s *Seen) { s.V2Data = states.Yes }},
-	{"no snapshot here", func(s *Seen) { s.V2Data, s.V2Err = states.Unknown, errNoSnapshot }},
+	{"no snapshot here", func(s *Seen) { s.V2Data, s.V2Err = states.Unknown, datadir.ErrNoSnapshot }},
 	{"no snapshot here, but the v2 API lists no keys", func(s *Seen) {
 		s.V2Data = states.Unknown
 		eachMember(s, func(m *Member) { m.V2Keys = states.No })

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -60,7 +61,7 @@ func (o *Sources) Look(ctx context.Context, seen *Seen) {
 	seen.Auth, seen.AuthErr = o.Etcd.Auth(ctx, endpoints)
 	o.askLocks(ctx, endpoints, seen)
 	seen.V2Dir = o.DataDir
-	seen.V2Data, seen.V2Err = v2Data(o.DataDir)
+	seen.V2Data, seen.V2Err = datadir.V2Data(o.DataDir)
 }
 
 func (o *Sources) askMember(ctx context.Context, m *Member) {

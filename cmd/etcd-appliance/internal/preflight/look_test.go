@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -103,7 +104,7 @@ func TestLook_CollectsDataWithoutQuorumReads(t *testing.T) {
 		t.Errorf("%+v, %+v", a, b)
 	case seen.Group != "releaseetcd" || seen.Desired != 3 || seen.GroupErr != nil || seen.TagErr == nil || seen.Auth != states.No:
 		t.Errorf("%+v", seen)
-	case seen.Halted.Why != "panic" || seen.Lock.Owner != "" || seen.V2Data != states.Unknown || !errors.Is(seen.V2Err, errNoSnapshot):
+	case seen.Halted.Why != "panic" || seen.Lock.Owner != "" || seen.V2Data != states.Unknown || !errors.Is(seen.V2Err, datadir.ErrNoSnapshot):
 		t.Errorf("%+v", seen)
 	}
 	if got := requests(); !slices.Equal(got, []string{"GET /v2/keys/", "GET /version"}) { // no /health, and no quorum=true
@@ -171,7 +172,7 @@ func TestV2Data_ReadsNewestSnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got, err := v2Data(dir); got != c.want || (err != nil) != (c.want == states.Unknown) {
+		if got, err := datadir.V2Data(dir); got != c.want || (err != nil) != (c.want == states.Unknown) {
 			t.Errorf("%s: %v, %v", what, got, err)
 		}
 	}

@@ -1,0 +1,132 @@
+// Package kept reads a data directory that no server runs on, and compares it with the cluster. It
+// serves the command kept, which the daemon runs too before it deletes anything.
+package kept
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Comparison compares data with a cluster.
+type Comparison struct {
+	// Connect is called only for data that can be compared. A cluster of 2.3 has no v3 API.
+	Connect func() (archive.Past, error)
+	// Found is called for each key that differs.
+	Found func(archive.Missing)
+}
+
+// Directory compares a directory that was set aside, or a data directory of etcd. An error means
+// that the cluster could not be read: damaged data is a finding.
+func (c *Comparison) Directory(ctx context.Context, dir string) (archive.Finding, error) {
+	etcd := datadir.EtcdDirIn(dir)
+	database := filepath.Join(etcd, "member", "snap", "db")
+	if _, err := os.Stat(filepath.Join(dir, "db")); err == nil { // it was set aside alone, for etcd 2.3
+		database = filepath.Join(dir, "db")
+	}
+	f, err := c.compare(ctx, database, etcd)
+	if other := cmp.Or(strangeFile(dir), strangeFile(etcd), strangeFile(filepath.Join(etcd, "member"))); other != "" {
+		f.Unknown = cmp.Or(f.Unknown, fmt.Sprintf("%q is not a file of etcd", other))
+	}
+	if v2, _ := datadir.V2Data(etcd); v2 == states.Yes {
+		f.Unknown = cmp.Or(f.Unknown, v2Write)
+	}
+	return f, err
+}
+
+// Database compares a database file.
+func (c *Comparison) Database(ctx context.Context, path string) (archive.Finding, error) {
+	return c.compare(ctx, path, "")
+}
+
+// compare compares a database, and the log in etcd's data directory if one is given.
+func (c *Comparison) compare(ctx context.Context, database, etcd string) (archive.Finding, error) {
+	f, replayed, err := c.once(ctx, database, etcd, c.Found)
+	if err != nil || f.Missing == 0 || !replayed {
+		return f, err
+	}
+	// Entries that only the log has may never have been committed, so they prove no loss.
+	applied, _, err := c.once(ctx, database, "", func(archive.Missing) {})
+	if applied.Missing == 0 {
+		f = archive.Finding{Unknown: "its log has writes that it has not applied, and the cluster lacks them"}
+	}
+	return f, err
+}
+
+func (c *Comparison) once(ctx context.Context, database, etcd string, found func(archive.Missing)) (f archive.Finding, replayed bool, err error) {
+	damage := view(database, func(contents *archive.Contents, applied uint64, leases map[int64]bool) {
+		unknown, before := "", contents.Revision
+		if etcd != "" {
+			unknown = replayLog(&replay{Contents: contents, leases: leases}, etcd, applied)
+		}
+		replayed, contents.Ignore = contents.Revision != before, effects.KeyPrefix
+		if contents.Revision > 1 || contents.AuthRevision > 1 { // else nothing was ever written
+			var cluster archive.Past
+			if cluster, err = c.Connect(); err == nil {
+				f, err = contents.Compare(ctx, cluster, found)
+			}
+		}
+		f.Unknown = cmp.Or(unknown, f.Unknown)
+	})
+	if damage != nil {
+		return archive.Finding{Unknown: "its database cannot be read: " + damage.Error()}, false, nil
+	}
+	return f, replayed, err
+}
+
+// replayLog applies the log after an index. It returns why the result may lack something.
+func replayLog(r *replay, etcd string, applied uint64) (unknown string) {
+	log, err := datadir.ReadLog(etcd, applied)
+	switch {
+	case err != nil:
+		unknown = "its log cannot be read: " + err.Error()
+	case log.Incomplete:
+		return "its database is older than its log"
+	}
+	for _, request := range log.Requests {
+		unknown = cmp.Or(unknown, r.apply(request))
+	}
+	return unknown
+}
+
+// view returns an error for a damaged database too, on which bbolt panics, or reads beyond its file.
+func view(database string, use func(*archive.Contents, uint64, map[int64]bool)) (err error) {
+	if _, err := os.Stat(database); errors.Is(err, fs.ErrNotExist) {
+		return errors.New("there is none")
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if damage := recover(); damage != nil {
+			err = fmt.Errorf("%v", damage)
+		}
+	}()
+	return archive.ViewContents(database, func(c *archive.Contents, applied uint64, leases map[int64]bool) error {
+		use(c, applied, leases)
+		return nil
+	})
+}
+
+// ownFiles are the names that etcd and the daemon use in the upper levels of a data directory.
+var ownFiles = []string{"appliance.json", "review.json", "db", "etcd", "member", "snap", "wal", "wal.tmp", "etcd-appliance.member"}
+
+// strangeFile returns a name in a directory that a person has put there; empty if there is none.
+func strangeFile(dir string) string {
+	entries, _ := os.ReadDir(dir) // if it cannot be read, neither can its database
+	for _, e := range entries {
+		if !slices.Contains(ownFiles, e.Name()) {
+			return e.Name()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,239 @@
+package kept
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+)
+
+// replay applies log entries to the contents of a database as etcd does (server/etcdserver/txn). A
+// write is acknowledged once a majority has it in the log, so a member's log can have the last copy
+// of a write that its database lacks. No server can do this for us: it would apply only entries that
+// it knows to be committed.
+//
+// It does not know that etcd refuses a request under an alarm, or for lack of permission. The result
+// then has a write that the cluster lacks, and the data is kept.
+type replay struct {
+	*archive.Contents
+	leases  map[int64]bool
+	changed bool // by the present request
+}
+
+// Why a request cannot be replayed.
+const (
+	v2Write      = "it has data of the v2 API"
+	otherRequest = "its log has a request that changes users or roles, or is unknown"
+)
+
+// apply applies a request. It returns why it cannot; empty if it can.
+func (r *replay) apply(request []byte) (unknown string) {
+	if unknown, isV2 := checkV2(request); isV2 {
+		return unknown
+	}
+	var in pb.InternalRaftRequest
+	if err := proto.Unmarshal(request, &in); err != nil || len(unexpected(request)) > 0 {
+		return otherRequest
+	}
+	r.changed = false
+	switch {
+	case in.Put != nil:
+		r.run([]*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: in.Put}}})
+	case in.DeleteRange != nil:
+		r.deleteRange(in.DeleteRange)
+	case in.Txn != nil:
+		r.run(r.choose(in.Txn))
+	case in.LeaseGrant != nil:
+		r.leases[in.LeaseGrant.GetID()] = true
+	case in.LeaseRevoke != nil:
+		r.revoke(in.LeaseRevoke.GetID())
+	}
+	if r.changed {
+		r.Revision++
+	}
+	return ""
+}
+
+// expected are the fields of InternalRaftRequest that are replayed, or that store nothing of
+// clients: header, reads, compaction, alarms, lease checkpoints, logins, versions and member attributes.
+var expected = []protowire.Number{1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 100, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900}
+
+func unexpected(request []byte) (numbers []protowire.Number) {
+	eachField(request, func(n protowire.Number, _ []byte) {
+		if !slices.Contains(expected, n) {
+			numbers = append(numbers, n)
+		}
+	})
+	return numbers
+}
+
+// checkV2 recognises a request of the v2 API, etcdserverpb.Request{method = 2, path = 3}, which can
+// also be field 2 of an InternalRaftRequest. Servers up to 3.5 publish themselves with it, below /0.
+func checkV2(request []byte) (unknown string, isV2 bool) {
+	var method, path []byte
+	eachField(request, func(n protowire.Number, value []byte) {
+		switch n {
+		case 2:
+			method, isV2 = value, true
+		case 3:
+			path = value
+		}
+	})
+	switch {
+	case !isV2, slices.Contains([]string{"GET", "QGET", "HEAD", "SYNC"}, string(method)):
+		return "", isV2
+	case strings.HasPrefix(string(path), "/0/"), strings.HasPrefix(string(path), "/1/"+effects.KeyPrefix):
+		return "", true
+	}
+	if unknown, inner := checkV2(method); inner && path == nil {
+		return unknown, true
+	}
+	return v2Write, true
+}
+
+// eachField calls f for the fields of a message. The value is nil unless it is bytes.
+func eachField(message []byte, f func(protowire.Number, []byte)) {
+	for len(message) > 0 {
+		n, kind, size := protowire.ConsumeField(message)
+		if size < 0 {
+			return
+		}
+		var value []byte
+		if kind == protowire.BytesType {
+			_, _, tag := protowire.ConsumeTag(message)
+			value, _ = protowire.ConsumeBytes(message[tag:])
+		}
+		f(n, value)
+		message = message[size:]
+	}
+}
+
+// choose returns the operations that a transaction executes. All comparisons see the state before
+// the transaction, also those of nested ones.
+func (r *replay) choose(txn *pb.TxnRequest) (list []*pb.RequestOp) {
+	branch := txn.GetSuccess()
+	if slices.ContainsFunc(txn.GetCompare(), func(c *pb.Compare) bool { return !r.holds(c) }) {
+		branch = txn.GetFailure()
+	}
+	for _, op := range branch {
+		if nested := op.GetRequestTxn(); nested != nil {
+			list = append(list, r.choose(nested)...)
+		} else {
+			list = append(list, op)
+		}
+	}
+	return list
+}
+
+func (r *replay) holds(c *pb.Compare) bool {
+	keys := r.keysIn(c.GetKey(), c.GetRangeEnd())
+	if len(keys) == 0 {
+		return c.GetTarget() != pb.Compare_VALUE && holdsFor(c, nil) // a missing key has no value, and zeros for the rest
+	}
+	return !slices.ContainsFunc(keys, func(key string) bool { return !holdsFor(c, r.Get(key)) })
+}
+
+func holdsFor(c *pb.Compare, kv *mvccpb.KeyValue) bool {
+	order := 0
+	switch c.GetTarget() {
+	case pb.Compare_VALUE:
+		order = bytes.Compare(kv.GetValue(), c.GetValue())
+	case pb.Compare_CREATE:
+		order = cmp.Compare(kv.GetCreateRevision(), c.GetCreateRevision())
+	case pb.Compare_MOD:
+		order = cmp.Compare(kv.GetModRevision(), c.GetModRevision())
+	case pb.Compare_VERSION:
+		order = cmp.Compare(kv.GetVersion(), c.GetVersion())
+	case pb.Compare_LEASE:
+		order = cmp.Compare(kv.GetLease(), c.GetLease())
+	}
+	switch c.GetResult() {
+	case pb.Compare_EQUAL:
+		return order == 0
+	case pb.Compare_GREATER:
+		return order > 0
+	case pb.Compare_LESS:
+		return order < 0
+	default:
+		return order != 0
+	}
+}
+
+// run executes operations, or none if one of them is refused.
+func (r *replay) run(list []*pb.RequestOp) {
+	if slices.ContainsFunc(list, func(op *pb.RequestOp) bool { return r.refuses(op.GetRequestPut()) }) {
+		return
+	}
+	for _, op := range list {
+		if put := op.GetRequestPut(); put != nil {
+			r.put(put)
+		} else if remove := op.GetRequestDeleteRange(); remove != nil {
+			r.deleteRange(remove)
+		}
+	}
+}
+
+func (r *replay) refuses(put *pb.PutRequest) bool {
+	needsKey := put.GetIgnoreValue() || put.GetIgnoreLease()
+	return put.GetLease() != 0 && !r.leases[put.GetLease()] || needsKey && r.Get(string(put.GetKey())) == nil
+}
+
+func (r *replay) put(put *pb.PutRequest) {
+	old := r.Get(string(put.GetKey()))
+	kv := &mvccpb.KeyValue{
+		Key: put.GetKey(), Value: put.GetValue(), Lease: put.GetLease(), Version: old.GetVersion() + 1,
+		CreateRevision: cmp.Or(old.GetCreateRevision(), r.Revision+1), ModRevision: r.Revision + 1,
+	}
+	if put.GetIgnoreValue() {
+		kv.Value = old.GetValue()
+	}
+	if put.GetIgnoreLease() {
+		kv.Lease = old.GetLease()
+	}
+	r.Records[string(put.GetKey())], _ = proto.Marshal(kv) // it has no field that can fail
+	r.changed = true
+}
+
+func (r *replay) deleteRange(remove *pb.DeleteRangeRequest) {
+	for _, key := range r.keysIn(remove.GetKey(), remove.GetRangeEnd()) {
+		delete(r.Records, key)
+		r.changed = true
+	}
+}
+
+func (r *replay) revoke(lease int64) {
+	if !r.leases[lease] {
+		return
+	}
+	delete(r.leases, lease)
+	for key := range r.Records {
+		if r.Get(key).GetLease() == lease {
+			delete(r.Records, key)
+			r.changed = true
+		}
+	}
+}
+
+// keysIn returns the keys of a range, in any order. No end is one key, and the end 0 is no limit.
+func (r *replay) keysIn(from, end []byte) (keys []string) {
+	if len(end) == 0 {
+		if r.Records[string(from)] == nil {
+			return nil
+		}
+		return []string{string(from)}
+	}
+	for key := range r.Records {
+		if key >= string(from) && (string(end) == "\x00" || key < string(end)) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}

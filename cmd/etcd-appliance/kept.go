@@ -1,0 +1,208 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+func newKeptCommand() *cobra.Command {
+	var k keptData
+	cmd := &cobra.Command{
+		Use:   "kept",
+		Short: "list, compare and delete data that may have writes the cluster lacks",
+		Long: `The daemon deletes the data of a former member only if the cluster has its content, or the
+archive has a copy. It keeps all other data, and reports data_kept until you delete it.`,
+	}
+	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data directory (default: that of this instance's daemon)")
+	cmd.PersistentFlags().StringVar(&k.location, "archive", "", "s3://BUCKET/PREFIX (default: that of this instance's daemon)")
+	cmd.AddCommand(newKeptListCommand(&k), newKeptDiffCommand(&k), newKeptDeleteCommand(&k))
+	return cmd
+}
+
+// keptData is the kept data on this instance and in the archive.
+type keptData struct {
+	dataDir, location string
+
+	dir   *datadir.Dir
+	store *archive.Bucket // nil: there is no archive
+}
+
+// keptItem is a directory on this instance, a notice in the archive, or both.
+type keptItem struct {
+	name   string
+	local  *states.AsideData
+	notice string
+}
+
+// list returns the directories and the notices. If only the archive cannot be read, it returns the
+// directories with the error.
+func (k *keptData) list(ctx context.Context) (items []keptItem, err error) {
+	c, err := operator.DaemonHere()
+	if err != nil {
+		return nil, err
+	}
+	k.dir = datadir.Peek(cmp.Or(k.dataDir, c.DataDir))
+	local, err := k.dir.ListAside()
+	if errors.Is(err, fs.ErrPermission) {
+		err = cli.WithHint(err, "run the command with sudo")
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i, d := range local {
+		items = append(items, keptItem{d.Name, &local[i], archive.NoticeOf(d.Review.Copy)})
+	}
+	location := cmp.Or(k.location, c.Archive)
+	if location == "" {
+		return items, nil
+	}
+	if k.store, err = connect.Archive(ctx, location); err != nil {
+		return items, err
+	}
+	notices, err := archive.Notices(ctx, k.store)
+	if err != nil {
+		return items, operator.ExplainArchive(fmt.Errorf("list the archive: %w", err))
+	}
+	for _, name := range notices {
+		if !slices.ContainsFunc(items, func(i keptItem) bool { return i.notice == name }) {
+			items = append(items, keptItem{name: name, notice: name})
+		}
+	}
+	return items, nil
+}
+
+// find accepts a name as reports, listings and the shell show it.
+func (k *keptData) find(ctx context.Context, text string) (keptItem, error) {
+	name := archive.NoticeOf(path.Base(strings.TrimSpace(text)))
+	items, err := k.list(ctx)
+	if i := slices.IndexFunc(items, func(i keptItem) bool { return i.name == name || i.notice == name && name != "" }); i >= 0 {
+		return items[i], nil
+	}
+	return keptItem{}, cmp.Or(err, cli.WithHint(fmt.Errorf("no kept data is called %q", name),
+		"run etcd-appliance kept list on the instance that reports it"))
+}
+
+func newKeptListCommand(k *keptData) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "list the kept data on this instance and in the archive",
+		Example: "  etcd-appliance kept list",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			items, err := k.list(cmd.Context())
+			if len(items) == 0 && err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), "No data is kept.")
+			}
+			table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			for i, item := range items {
+				if i == 0 {
+					fmt.Fprintln(table, "NAME\tWHERE\tSTATE")
+				}
+				fmt.Fprintf(table, "%s\t%s\t%s\n", printable(item.name), item.where(), item.state())
+			}
+			return errors.Join(table.Flush(), err)
+		},
+	}
+}
+
+func (i *keptItem) where() string {
+	switch {
+	case i.local == nil:
+		return "archive"
+	case i.notice != "":
+		return "instance, archive"
+	}
+	return "instance"
+}
+
+func (i *keptItem) state() string {
+	switch d := i.local; {
+	case d == nil:
+		return "may have writes that the cluster lacks"
+	case d.Review.Missing != "":
+		return d.Review.Missing
+	case d.Review.Done:
+		return "has nothing that the cluster lacks"
+	case d.Kept && d.Cluster != 0:
+		return "data of cluster " + archive.ClusterID(d.Cluster) + ", not compared"
+	}
+	return "not compared yet"
+}
+
+func newKeptDeleteCommand(k *keptData) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "delete kept data from this instance, and end its report",
+		Long: `Delete a directory from this instance, and dismiss the notice in the archive. A copy in
+the archive stays there until you delete it with the tools of S3.`,
+		Example: "  etcd-appliance kept delete 20261217T103200Z-member-was-removed",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			item, err := k.find(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			fmt.Fprintf(out, "%s (%s): %s.\n", printable(item.name), item.where(), item.state())
+			if !yes && !operator.Confirm(bufio.NewScanner(cmd.InOrStdin()), out, "Give up this data?") {
+				return cli.WithHint(errors.New("nothing was deleted"), "answer y, or add --yes")
+			}
+			return k.delete(cmd.Context(), out, item)
+		},
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	return cmd
+}
+
+func (k *keptData) delete(ctx context.Context, out io.Writer, item keptItem) error {
+	if item.local != nil {
+		if err := k.refuseSourceOfRestore(item.local); err != nil {
+			return err
+		}
+		if err := k.dir.Discard(*item.local, states.ByOperator); err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "Deleted %s\n", k.dir.AsidePath(*item.local))
+	}
+	if item.notice == "" {
+		return nil
+	}
+	if k.store == nil {
+		return cli.WithHint(errors.New("the notice in the archive is not dismissed"), "run the command again with --archive")
+	}
+	if err := archive.Dismiss(ctx, k.store, item.notice); err != nil {
+		return operator.ExplainArchive(fmt.Errorf("dismiss %s in the archive: %w", item.notice, err))
+	}
+	fmt.Fprintf(out, "Dismissed %s in the archive. The leader's report ends within 2 minutes.\n", item.notice)
+	return nil
+}
+
+// refuseSourceOfRestore protects the data that a recovery is about to start the cluster with.
+func (k *keptData) refuseSourceOfRestore(d *states.AsideData) error {
+	newest, _ := k.dir.KeptDatabase(d.Cluster)
+	if k.dir.Inspect().Joined || !strings.HasPrefix(newest, k.dir.AsidePath(*d)+string(os.PathSeparator)) {
+		return nil
+	}
+	return cli.WithHint(fmt.Errorf("this instance is no voter, and %s is its newest data: a recovery may need it", d.Name),
+		"wait until the instance has joined; if the volume is too full for that, move the directory to another one")
+}

@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/kept"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+)
+
+// keptDiff shows what kept data has and the cluster lacks.
+type keptDiff struct {
+	*keptData
+	etcd  operator.EtcdFlags
+	json  bool
+	limit int
+
+	out     io.Writer
+	cluster *operator.Cluster // nil until it is needed
+	found   int
+}
+
+func newKeptDiffCommand(k *keptData) *cobra.Command {
+	d := keptDiff{keptData: k}
+	cmd := &cobra.Command{
+		Use:   "diff NAME|DIRECTORY",
+		Short: "show what kept data has and the cluster lacks",
+		Long: `Compare kept data, with the writes that only its log has, with what the cluster had at the
+same revision. Show each key that differs, with its value in the kept data. Nothing is changed.
+
+With --json, each key is a line with "key" and "value" in base64, and the last line is the result.`,
+		Example: "  etcd-appliance kept diff 20261217T103200Z-member-was-removed",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			d.out = cmd.OutOrStdout()
+			if d.json && !cmd.Flags().Changed("limit") {
+				d.limit = -1
+			}
+			return d.run(cmd.Context(), args[0])
+		},
+	}
+	d.etcd.Add(cmd.Flags())
+	cmd.Flags().BoolVar(&d.json, "json", false, "print lines of JSON, with whole values")
+	cmd.Flags().IntVar(&d.limit, "limit", 100, "how many keys to show; -1 shows all, as --json does by default")
+	return cmd
+}
+
+func (d *keptDiff) run(ctx context.Context, name string) error {
+	c := &kept.Comparison{Found: d.print, Connect: func() (_ archive.Past, err error) {
+		if d.cluster == nil {
+			d.cluster, err = d.etcd.Open(ctx)
+		}
+		return d.cluster, err
+	}}
+	finding, err := d.compare(ctx, c, name)
+	if d.cluster != nil {
+		d.cluster.Close()
+	}
+	switch {
+	case err != nil:
+		return err
+	case d.json:
+		return json.NewEncoder(d.out).Encode(map[string]archive.Finding{"finding": finding})
+	case d.limit >= 0 && d.found > d.limit:
+		fmt.Fprintf(d.out, "... and %d more: add --limit=-1\n", d.found-d.limit)
+	}
+	fmt.Fprintf(d.out, "%s %s.\n", printable(filepath.Base(name)), finding)
+	if finding.Missing > 0 && finding.Unknown != "" {
+		fmt.Fprintf(d.out, "There may be more: %s.\n", finding.Unknown)
+	}
+	return nil
+}
+
+func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string) (f archive.Finding, err error) {
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return c.Directory(ctx, name)
+	}
+	item, err := d.find(ctx, name)
+	switch {
+	case err != nil:
+		return f, err
+	case item.local != nil:
+		return c.Directory(ctx, d.dir.AsidePath(*item.local))
+	}
+	object, err := d.store.Get(ctx, archive.CopyName(item.notice, true))
+	if errors.Is(err, archive.ErrNotFound) {
+		return d.compareFolder(ctx, c, item.notice)
+	}
+	if err != nil {
+		return f, operator.ExplainArchive(err)
+	}
+	defer object.Close()
+	dir, err := os.MkdirTemp(d.etcd.Dir, "etcd-kept-")
+	if err != nil {
+		return f, err
+	}
+	defer os.RemoveAll(dir)
+	if err := kept.Unpack(object, dir); err != nil {
+		return f, fmt.Errorf("unpack the copy in %s: %w", d.etcd.Dir, err)
+	}
+	return c.Directory(ctx, dir)
+}
+
+// compareFolder compares the end of a history in the archive.
+func (d *keptDiff) compareFolder(ctx context.Context, c *kept.Comparison, folder string) (f archive.Finding, err error) {
+	plan, err := archive.NewPlan(ctx, d.store, archive.Target{Folder: folder})
+	if err == nil {
+		err = plan.BuildTemp(ctx, d.etcd.Dir, nil, func(path string) (err error) {
+			f, err = c.Database(ctx, path)
+			return err
+		})
+	}
+	return f, operator.ExplainArchive(err)
+}
+
+// keptChange is a line of kept diff --json.
+type keptChange struct {
+	Key      []byte `json:"key"`
+	Value    []byte `json:"value,omitempty"`
+	Deleted  bool   `json:"deleted,omitempty"`
+	Lease    int64  `json:"lease,omitempty"`
+	Revision int64  `json:"revision,omitempty"`
+	Unsure   bool   `json:"unsure,omitempty"`
+}
+
+func (d *keptDiff) print(m archive.Missing) {
+	if d.found++; d.limit >= 0 && d.found > d.limit {
+		return
+	}
+	if d.json {
+		line := keptChange{[]byte(m.Key), m.Then.GetValue(), m.Then == nil, m.Then.GetLease(), m.Then.GetModRevision(), m.Unsure}
+		_ = json.NewEncoder(d.out).Encode(line) // the last line reports a closed output
+		return
+	}
+	cluster := "cluster: " + describeValue(m.Now, "absent")
+	if m.Unsure {
+		cluster += ", perhaps by a later change"
+	}
+	fmt.Fprintf(d.out, "%s  %s  (%s)\n", printable(m.Key), describeValue(m.Then, "deleted"), cluster)
+}
+
+// describeValue returns the beginning of a value.
+func describeValue(kv *mvccpb.KeyValue, none string) string {
+	const shown = 60
+	switch value := kv.GetValue(); {
+	case kv == nil:
+		return none
+	case len(value) > shown:
+		return fmt.Sprintf("%q... (%d bytes)", value[:shown], len(value))
+	default:
+		return fmt.Sprintf("%q", value)
+	}
+}

@@ -1,0 +1,101 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+)
+
+// Beside the histories, the archive has copies of data directories, and notes that an operator must
+// see (docs/archive-format.md). Nothing is deleted there, so a note is dismissed by another object.
+const (
+	copiesDir  = "set-aside/"
+	noticesDir = "kept/"
+
+	copySuffix      = ".tar.zst"
+	folderSuffix    = ".txt"
+	dismissedSuffix = ".dismissed"
+)
+
+// CopyName returns the object for a copy of a data directory. [Notices] lists one that is reported.
+func CopyName(name string, reported bool) string {
+	if reported {
+		return noticesDir + name + copySuffix
+	}
+	return copiesDir + name + copySuffix
+}
+
+// NoticeOf returns the name under which [Notices] lists an object.
+func NoticeOf(object string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(strings.TrimPrefix(object, noticesDir), copySuffix), folderSuffix)
+}
+
+// StoreCopy stores what pack writes. An object that exists is the same copy: its name has the
+// instance and the time, and S3 creates an object completely or not at all.
+func StoreCopy(ctx context.Context, c *Config, object string, pack func(io.Writer) error) error {
+	file, err := c.Temp()
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	out := &countingWriter{Writer: file}
+	if err := pack(out); err != nil {
+		return err
+	}
+	return createIfAbsent(ctx, c.Store, object, io.NewSectionReader(file, 0, out.size))
+}
+
+// Notices returns the names of the copies and folders that may have writes that the cluster lacks,
+// unless they are dismissed.
+func Notices(ctx context.Context, store Store) ([]string, error) {
+	objects, err := store.List(ctx, noticesDir, "", "")
+	if err != nil {
+		return nil, err
+	}
+	var names, dismissed []string
+	for _, o := range objects {
+		name := strings.TrimPrefix(o.Name, noticesDir)
+		if base, ok := strings.CutSuffix(name, dismissedSuffix); ok {
+			dismissed = append(dismissed, base)
+		}
+		if base := NoticeOf(o.Name); base != name {
+			names = append(names, base)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(dismissed, name) }), nil
+}
+
+// Dismiss ends the report of a notice.
+func Dismiss(ctx context.Context, store Store, name string) error {
+	return createIfAbsent(ctx, store, noticesDir+name+dismissedSuffix, strings.NewReader("dismissed\n"))
+}
+
+// noteFolders stores the notices that folders have revisions that the cluster does not continue.
+func noteFolders(ctx context.Context, store Store, folders []passed) error {
+	for _, f := range folders {
+		if err := createIfAbsent(ctx, store, noticesDir+f.folder+folderSuffix, strings.NewReader(f.why.Error()+"\n")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func createIfAbsent(ctx context.Context, store Store, name string, content Content) error {
+	if err := store.Create(ctx, name, content); !errors.Is(err, ErrExists) {
+		return err
+	}
+	return nil
+}
+
+type countingWriter struct {
+	io.Writer
+	size int64
+}
+
+func (w *countingWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	w.size += int64(n)
+	return n, err
+}

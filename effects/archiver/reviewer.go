@@ -1,0 +1,180 @@
+package archiver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// AsideData are the data directories of this instance that no server runs on any more.
+type AsideData interface {
+	ListAside() ([]states.AsideData, error)
+	// Compare compares one with the cluster. An error means that the cluster could not be read.
+	// Data that cannot be read is a finding.
+	Compare(ctx context.Context, d states.AsideData, endpoint string) (archive.Finding, error)
+	// Pack writes all its files.
+	Pack(d states.AsideData, to io.Writer) error
+	// Keep stores its review, and moves it to kept/.
+	Keep(d states.AsideData) error
+	// Discard deletes it.
+	Discard(d states.AsideData, proof states.Proof) error
+}
+
+const (
+	relistAfter  = 2 * time.Second // an operator may have deleted a directory
+	noticesAfter = 2 * time.Minute
+	longestRest  = time.Minute // after failed reviews
+)
+
+// Reviewer implements the port of that name in package effects.
+type Reviewer struct {
+	ports *Ports
+
+	mu      sync.Mutex
+	facts   states.Aside
+	listed  time.Time
+	retryAt time.Time
+	reading bool
+	readAt  time.Time // when the notices are read next
+}
+
+// NewReviewer returns a reviewer that does nothing yet.
+func NewReviewer(p Ports) *Reviewer { return &Reviewer{ports: &p} }
+
+// Inspect returns the facts. Changed says that data may have been set aside since the last call.
+func (r *Reviewer) Inspect(changed, leads bool) states.Aside {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.ports.Clock.Now()
+	if changed || now.Sub(r.listed) >= relistAfter {
+		if list, err := r.ports.Aside.ListAside(); err == nil { // else the disk reports its own error
+			r.facts.Directories, r.listed = list, now
+		}
+	}
+	if leads && r.ports.Archived && !r.reading && !now.Before(r.readAt) {
+		r.reading = true
+		r.ports.Beside(r.readNotices)
+	}
+	return r.facts
+}
+
+func (r *Reviewer) readNotices(ctx context.Context) {
+	names, err := archive.Notices(ctx, r.ports.Store)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reading, r.readAt = false, r.ports.Clock.Now().Add(noticesAfter)
+	if err == nil { // the writer reports an archive that cannot be reached
+		r.facts.Archived = names
+	}
+}
+
+// Start reviews all directories, unless a review runs or has failed a moment ago. Without an
+// endpoint nothing is compared, and so everything is copied.
+func (r *Reviewer) Start(instance string, cluster uint64, endpoint string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.facts.Reviewing || r.ports.Clock.Now().Before(r.retryAt) {
+		return
+	}
+	r.facts.Reviewing = true
+	r.ports.Beside(func(ctx context.Context) {
+		list, err := r.ports.Aside.ListAside()
+		for _, d := range list {
+			if failed := (&review{r.ports, instance, cluster, endpoint}).run(ctx, d); failed != nil {
+				err = errors.Join(err, fmt.Errorf("%s: %w", d.Name, failed))
+			}
+		}
+		r.finish(err)
+	})
+}
+
+func (r *Reviewer) finish(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.ports.Clock.Now()
+	r.facts.Reviewing, r.listed = false, time.Time{}
+	if err == nil {
+		r.facts.Error, r.facts.Failing = "", time.Time{}
+		return
+	}
+	if r.facts.Failing.IsZero() {
+		r.facts.Failing = now
+		r.ports.Log.Warn().Err(err).Msg("cannot review the data that was set aside, retrying")
+	}
+	r.facts.Error, r.retryAt = err.Error(), now.Add(min(time.Second+now.Sub(r.facts.Failing), longestRest))
+}
+
+// review decides the fate of data directories.
+type review struct {
+	*Ports
+	instance string
+	cluster  uint64
+	endpoint string
+}
+
+// run deletes a directory, or keeps it. It can be interrupted and repeated at any point.
+func (r *review) run(ctx context.Context, d states.AsideData) error {
+	if d.NeedsComparison(r.cluster) {
+		finding, err := r.compare(ctx, d)
+		if err != nil {
+			return fmt.Errorf("compare it with the cluster: %w", err)
+		}
+		switch {
+		case d.Kept:
+		case finding.IsProof():
+			return r.discard(d, states.InCluster, "the cluster has all its content")
+		case r.Archived && finding.Missing == 0 && !d.IsOfOther(r.cluster):
+			// The cluster continues its history, and nothing that can be read contradicts that.
+			object, err := r.copy(ctx, d, false)
+			if err != nil {
+				return err
+			}
+			return r.discard(d, states.InArchive, finding.Unknown+", so the archive has a copy: "+object)
+		}
+		d.Review = states.Review{Done: true}
+		if !finding.IsProof() {
+			d.Review.Missing = finding.String()
+		}
+		if err := r.Aside.Keep(d); err != nil {
+			return err
+		}
+		d.Kept = true
+	}
+	if !r.Archived || !d.NeedsCopy() {
+		return nil
+	}
+	var err error
+	if d.Review.Copy, err = r.copy(ctx, d, true); err != nil {
+		return err
+	}
+	return r.Aside.Keep(d)
+}
+
+func (r *review) compare(ctx context.Context, d states.AsideData) (archive.Finding, error) {
+	if r.endpoint == "" {
+		return archive.Finding{Unknown: "its instance was terminated before it was compared"}, nil
+	}
+	return r.Aside.Compare(ctx, d, r.endpoint)
+}
+
+func (r *review) copy(ctx context.Context, d states.AsideData, reported bool) (object string, err error) {
+	object = archive.CopyName(d.Name+"-"+r.instance, reported)
+	if err := archive.StoreCopy(ctx, &r.Config, object, func(to io.Writer) error { return r.Aside.Pack(d, to) }); err != nil {
+		return "", fmt.Errorf("copy it to the archive: %w", err)
+	}
+	return object, nil
+}
+
+func (r *review) discard(d states.AsideData, proof states.Proof, why string) error {
+	if err := r.Aside.Discard(d, proof); err != nil {
+		return err
+	}
+	r.Log.Info().Str("directory", d.Name).Msg("deleted the data that was set aside: " + why)
+	return nil
+}

@@ -1,0 +1,60 @@
+package states
+
+import (
+	"strings"
+	"time"
+)
+
+// Aside is the data that no server runs on any more, and the progress of its review. The review
+// compares it with the cluster, and deletes, copies or keeps it (docs/decisions/0017-one-history.md).
+type Aside struct {
+	Directories []AsideData // on this instance, the oldest first
+	Archived    []string    // names in the archive that no operator has dismissed; only the leader reads them
+	Reviewing   bool
+	Error       string    // why the last review failed; empty if it did not
+	Failing     time.Time // since when every review has failed
+}
+
+// AsideData is one directory in set-aside/ or kept/.
+type AsideData struct {
+	Name    string
+	Kept    bool   // it is in kept/, so only an operator deletes it
+	Cluster uint64 // whose data it is; 0 if that cannot be read
+	Review  Review
+}
+
+// Review is what the comparison of kept data with the cluster has found.
+type Review struct {
+	Done    bool
+	Missing string // what the data has, or may have, and the cluster lacks; empty if there is nothing
+	Copy    string // the object in the archive with a copy; empty if there is none
+}
+
+// IsCopiedAs reports whether the copy has a name in [Aside.Archived].
+func (r *Review) IsCopiedAs(name string) bool { return strings.Contains(r.Copy, "/"+name+".") }
+
+// NeedsComparison reports whether the data is still to be compared with a cluster. Data of another
+// cluster gets into kept/ only by a plan that an operator has confirmed, or by a wrong volume.
+func (d *AsideData) NeedsComparison(cluster uint64) bool {
+	return !d.Kept || !d.Review.Done && !d.IsOfOther(cluster)
+}
+
+// IsOfOther reports whether the data is known to be that of another cluster.
+func (d *AsideData) IsOfOther(cluster uint64) bool {
+	return d.Cluster != 0 && cluster != 0 && d.Cluster != cluster
+}
+
+// NeedsCopy reports whether the data would be lost with its instance, although it may be needed.
+func (d *AsideData) NeedsCopy() bool { return d.Review.Missing != "" && d.Review.Copy == "" }
+
+// Proof is why data may be deleted.
+type Proof uint8
+
+// The proofs. The zero value permits nothing.
+const (
+	NoProof    Proof = iota
+	InCluster        // the cluster has its content, the unapplied log included
+	InArchive        // the archive has a copy
+	NoContent        // a server has created it, and failed before it had a log or a key
+	ByOperator       // an operator has asked for it
+)

@@ -1,0 +1,173 @@
+package states
+
+import (
+	"slices"
+	"time"
+)
+
+// A server that is started with --force-new-cluster keeps its cluster ID, is its own quorum, and
+// tells the others that they were removed. The questions in this file find out which history is the
+// cluster (docs/decisions/0017-one-history.md). A wrong answer costs a rejoin and never a write,
+// because data is not deleted on their word.
+
+// memberListTimeout is how long a server that reported its removal is not restarted while the
+// member list is being read. After that it is restarted: if there is no quorum, this server may be
+// the missing member.
+const memberListTimeout = 5 * time.Second
+
+// removed reports whether the member list lacks the member on this disk. The list must have been
+// read through quorum after the exit of the server. The exit reason is no proof: the server takes
+// any answer with status 403 at the address of a peer for its removal (rafthttp/util.go
+// checkPostResponse), also that of a proxy, or of another server at the address of a member that is
+// down. The name is none either: the instance may have joined again since, as another member.
+func (t *turn) removed() Fact {
+	if t.Cluster.Known != Yes || !t.Cluster.At.After(t.Process.Exited) || t.Disk.Cluster != 0 && t.Disk.Cluster != t.Cluster.ID {
+		return Unknown
+	}
+	if t.Disk.Member != 0 {
+		_, listed := t.Cluster.Member(t.Disk.Member)
+		return Is(!listed)
+	}
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		if m.Name == t.Self.ID && (t.Disk.Joined || !m.Learner) || m.Address == t.Self.Address && !m.Ours() {
+			return No
+		}
+	}
+	return Yes
+}
+
+// recordedVoters returns the voters in the record beside the data.
+func (t *turn) recordedVoters() VoterSet { return ParseVoters(t.Disk.KnownVoters) }
+
+// claimedVoters returns the voters in the claim of the cluster that answers. They have no IDs.
+func (t *turn) claimedVoters() VoterSet {
+	if t.Claim.Exists != Yes || t.Claim.Record.Cluster(t.PeerTLS, t.PeerPort) != t.Cluster.ID {
+		return nil
+	}
+	return t.Claim.Record.voters()
+}
+
+// groupVoters returns the instances of the group as if all were voters. The record can be lost, or
+// lack a voter that was promoted while this member was away, or a moment ago.
+func (t *turn) groupVoters() (voters VoterSet) {
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.InGroup && in.State != InstanceTerminated {
+			voters = append(voters, Voter{Instance: in.ID})
+		}
+	}
+	return voters
+}
+
+// continuesVoters reports whether the member list has two of these voters, by ID. Then nobody has
+// forced it since: a forced list keeps one ID, and members that join it get new ones.
+func (c *Cluster) continuesVoters(voters VoterSet) bool {
+	shared := 0
+	for _, v := range voters {
+		if _, listed := c.Member(v.ID); listed {
+			shared++
+		}
+	}
+	return shared >= 2
+}
+
+// lastList returns what the server of an instance has last listed, unless the member list has shown
+// that instance since. A server that was told of its removal answers for 40 ms after each start.
+func (t *turn) lastList(instance string) []Member {
+	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && p.LastCluster == t.Cluster.ID })
+	if i < 0 {
+		return nil
+	}
+	return t.Peers[i].LastMembers
+}
+
+// isElsewhere reports whether another voter may still have its data and its vote outside the member list.
+// It has neither if its instance is gone, is in that list, or answers as another member or as none.
+func (t *turn) isElsewhere(v Voter) bool {
+	list := t.lastList(v.Instance)
+	if v.Instance == t.Self.ID || hasInstance(t.Cluster.Members, v.Instance) {
+		return false
+	}
+	return t.Group.gone(v.Instance) == "" && (list == nil || hasVoter(list, v))
+}
+
+// mayRegroup reports whether this member, which the member list lacks, may still be a quorum of
+// these voters with those that have not dropped it.
+func (t *turn) mayRegroup(voters VoterSet) bool {
+	self := Voter{t.Disk.Member, t.Self.ID}
+	return voters.IsQuorum(func(v Voter) bool {
+		list := t.lastList(v.Instance)
+		return v.Instance == t.Self.ID || t.isElsewhere(v) && (list == nil || hasVoter(list, self))
+	})
+}
+
+// mayBeElsewhere reports whether a quorum of these voters may be outside the member list.
+func (t *turn) mayBeElsewhere(voters VoterSet) bool { return voters.IsQuorum(t.isElsewhere) }
+
+// suspectsFork reports whether the server of this instance may have been forced, while the voters
+// that it knew may still be the cluster. Until that is settled it neither publishes nor archives.
+func (t *turn) suspectsFork() bool {
+	if t.suspects == Unknown {
+		t.suspects = Is(t.runsListed() && t.hasLostVoters())
+	}
+	return t.suspects == Yes
+}
+
+// runsListed reports whether the member list is that of the server of this instance.
+func (t *turn) runsListed() bool {
+	_, listed := t.Cluster.Member(t.Disk.Member)
+	return listed && t.Process.Running == Yes && t.Cluster.Known == Yes && t.Cluster.ID == t.Disk.Cluster
+}
+
+// hasLostVoters reports whether a quorum may be outside a member list that does not continue the
+// recorded one. If any recorded voter is outside, it may have partners that the record lacks.
+func (t *turn) hasLostVoters() bool {
+	switch recorded := t.recordedVoters(); {
+	case t.Cluster.continuesVoters(recorded):
+		return false
+	case t.mayBeElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()):
+		return true
+	default:
+		return slices.ContainsFunc(recorded, t.isElsewhere) && (t.Group.Known != Yes || t.mayBeElsewhere(t.groupVoters()))
+	}
+}
+
+// rivalAge is how long the answer of a peer proves that it has its data: longer than two pauses
+// between the starts of a server that keeps exiting.
+const rivalAge = 90 * time.Second
+
+// hasRival reports whether servers outside the member list are a quorum of another list of this
+// cluster, which takes precedence.
+func (t *turn) hasRival() bool {
+	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
+		rival := votersIn(t.lastList(p.InstanceID))
+		i := slices.IndexFunc(rival, func(v Voter) bool { return v.Instance == p.InstanceID })
+		if i < 0 || t.Cluster.continuesVoters(rival) || !rival.Precedes(votersIn(t.Cluster.Members)) {
+			return false
+		}
+		return rival.IsQuorum(func(v Voter) bool {
+			return t.answeredLately(v.Instance) && t.isElsewhere(v) && hasVoter(t.lastList(v.Instance), rival[i])
+		})
+	})
+}
+
+func (t *turn) answeredLately(instance string) bool {
+	return slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && t.Now.Sub(p.LastAt) < rivalAge })
+}
+
+// hasVoter reports whether a member list has a voter: by ID, or by instance if the ID is unknown.
+func hasVoter(members []Member, v Voter) bool {
+	return slices.ContainsFunc(members, func(m Member) bool {
+		return !m.Learner && (m.ID == v.ID || v.ID == 0 && m.Key() == v.Instance)
+	})
+}
+
+func hasInstance(members []Member, instance string) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.Key() == instance })
+}
+
+// isContinued reports whether the member list shows that the cluster continues the data on this
+// disk: it still has this member, or two of the voters that it knew.
+func (t *turn) isContinued() bool {
+	return t.removed() == No || t.Cluster.continuesVoters(t.recordedVoters())
+}

@@ -1,0 +1,68 @@
+package states
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// replaceUnhealthy asks the group to replace instances with a problem that their own daemons cannot
+// fix, such as a failing disk or a kernel that hangs. The healthy voters must be a quorum, and the
+// cluster not larger than desired. It does not wait for one replacement before it asks for the next,
+// because no instance can join while any member is unhealthy.
+func (t *turn) replaceUnhealthy(v *verdict) {
+	if t.ReplaceUnhealthyAfter == 0 || !t.hasMemberFacts() || t.suspectsFork() || t.Group.Known != Yes {
+		return
+	}
+	for i := range t.Group.Instances {
+		in := &t.Group.Instances[i]
+		if !in.InGroup || in.Unhealthy || in.State != InstanceRunning || in.ID == t.Self.ID {
+			continue
+		}
+		if why := t.failure(in, v); why != "" && t.mayReplace(in) {
+			v.commands = append(v.commands, ReplaceInstance{ID: in.ID, Why: why})
+		}
+	}
+}
+
+// failure returns why an instance is to be replaced; empty if it is not. A voter that is only slow is
+// kept: sending its data to a new one adds load. A server that joins or is being upgraded can be
+// unhealthy for long, so its instance is replaced only if it does not even refuse connections.
+func (t *turn) failure(in *Instance, v *verdict) string {
+	i := slices.IndexFunc(t.Cluster.Members, func(m Member) bool { return m.Key() == in.ID || m.Address == in.Address })
+	if i >= 0 {
+		m := &t.Cluster.Members[i]
+		if m.Health != No || t.Cluster.twin(m) != nil {
+			return ""
+		}
+		if !m.Learner && t.Cluster.Upgrade.Lock.Owner != in.ID {
+			if since := t.Now.Sub(m.Unhealthy); since >= t.ReplaceUnhealthyAfter && !t.followsSlowly(m) {
+				return fmt.Sprintf("the member has been unhealthy for %s", since.Round(time.Minute))
+			}
+			return ""
+		}
+	}
+	atMost(&v.needs.Peers, slow)
+	if since := t.silentFor(in.ID); since >= t.ReplaceUnhealthyAfter {
+		return fmt.Sprintf("the instance has not responded for %s", since.Round(time.Minute))
+	}
+	return ""
+}
+
+// silentFor returns for how long an instance has neither accepted nor refused a connection.
+func (t *turn) silentFor(instance string) time.Duration {
+	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && !p.Silent.IsZero() })
+	if i < 0 || t.Now.Sub(t.Polled) > 2*slow {
+		return 0
+	}
+	return t.Polled.Sub(t.Peers[i].Silent)
+}
+
+// mayReplace reports whether the cluster can do without an instance. Under the upgrade lock, only
+// its owner is replaced.
+func (t *turn) mayReplace(in *Instance) bool {
+	n, _ := t.Cluster.Voters()
+	u := &t.Cluster.Upgrade
+	unlocked := u.Known == Yes && (u.Lock.Owner == "" || u.Lock.Owner == in.ID)
+	return unlocked && t.Now.Sub(t.Group.At) <= staleGroup && n <= t.Group.Desired && t.Cluster.hasQuorum()
+}
