@@ -50,7 +50,7 @@ func TestRun_UpgradesFrom23(t *testing.T) {
 	for seed := uint64(30); seed < 60; seed++ {
 		p := fault.Draw(seed)
 		p.Nodes = max(p.Nodes, 3)
-		p.Old, p.Rekey = true, 0 // such clusters have no TLS
+		p.Old, p.Stack, p.Rekey = true, false, 0 // such clusters have no TLS
 		p.InPlace = seed%2 == 0
 		p.Newer = p.Chaos / 2
 		p.Quiet = plan.Span(5 * time.Minute)
