@@ -142,9 +142,10 @@ func TestWriter_TwoWritersLogLittle(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.write(3, 0)
 		var log countLines
-		_, stop1 := b.run(func(c *Config) { c.Log = zerolog.New(&log) })
+		logger := zerolog.New(zerolog.SyncWriter(&log))
+		_, stop1 := b.run(func(c *Config) { c.Log = logger })
 		time.Sleep(1700 * time.Millisecond)
-		_, stop2 := b.run(func(c *Config) { c.Log = zerolog.New(&log) })
+		_, stop2 := b.run(func(c *Config) { c.Log = logger })
 		b.write(3600, time.Second)
 		stop1()
 		stop2()
