@@ -24,13 +24,9 @@ dpkg-deb --info "$base.deb" >"$work/info"
 grep -q '^ Package: etcd-appliance$' "$work/info" || fail "the deb is not etcd-appliance"
 dpkg-deb --contents "$base.deb" >"$work/contents"
 dpkg --extract "$base.deb" "$work/deb"
-if command -v rpm2cpio >/dev/null && command -v cpio >/dev/null; then
-	rpm --query --package "$base.rpm" >/dev/null
-	rpm2cpio "$base.rpm" | (cd "$work/rpm" && cpio --quiet -idm)
-else
-	echo '** THE RPM IS NOT CHECKED: no rpm2cpio or cpio on this machine (Debian packages rpm and cpio)'
-	cp -a "$work/deb/." "$work/rpm"
-fi
+hash rpm rpm2cpio cpio || fail 'cannot check the rpm: install the Debian packages rpm and cpio'
+rpm --query --package "$base.rpm" >/dev/null
+rpm2cpio "$base.rpm" | (cd "$work/rpm" && cpio --quiet -idm)
 
 for root in "$work"/{tar,deb,rpm}; do
 	kind=$(basename "$root")

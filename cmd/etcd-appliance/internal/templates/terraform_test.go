@@ -27,11 +27,14 @@ func terraformOrTofu(t *testing.T) string {
 	return tool(t, "tofu", "https://opentofu.org")
 }
 
-// newTerraform returns a configuration that uses the module with these variables in moto. It skips the test if there is no provider: it has
-// 700 MB, and is neither a Debian package nor built in a reasonable time.
+// newTerraform returns a configuration that uses the module with these variables in moto. It skips
+// the test unless the AWS provider is installed: it has 700 MB, which a test must not download.
 func newTerraform(t *testing.T, url string, variables map[string]any) *terraform {
 	t.Helper()
 	program := terraformOrTofu(t)
+	if !strings.Contains(os.Getenv("TF_CLI_ARGS_init"), "-plugin-dir") {
+		t.Skip("SKIPPED: TF_CLI_ARGS_init names no -plugin-dir with the AWS provider, so the module is NOT CHECKED")
+	}
 	tf := &terraform{program: program, dir: t.TempDir(), env: append(os.Environ(), "AWS_ENDPOINT_URL="+url, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
 		"AWS_CONFIG_FILE=/dev/null", "AWS_SHARED_CREDENTIALS_FILE=/dev/null", "AWS_EC2_METADATA_DISABLED=true", "CHECKPOINT_DISABLE=1", "TF_IN_AUTOMATION=1")}
 	module := map[string]any{"source": "./etcd"}
@@ -63,7 +66,7 @@ func newTerraform(t *testing.T, url string, variables map[string]any) *terraform
 		}
 	}
 	if code, out := tf.run(t, "init", "-input=false"); code != 0 {
-		t.Skipf("SKIPPED: %s finds no AWS provider, so the module is NOT CHECKED:\n%s", program, out)
+		t.Fatalf("%s init exits with %d:\n%s", program, code, out)
 	}
 	return tf
 }

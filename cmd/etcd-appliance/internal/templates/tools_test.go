@@ -10,22 +10,18 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 )
 
-// tool returns the path of an external program, or skips the test.
+// tool returns the path of an external program. It skips the test only if the program is not
+// installed: one that does not start, such as a shim without anything behind it, fails the test.
 func tool(t *testing.T, name, source string) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("SKIPPED: external programs take seconds (-short)")
 	}
 	path, err := exec.LookPath(name)
-	if err == nil {
-		// The program may be a shim without anything behind it. (moto_server has no --version, aws no --help.)
-		if err = exec.Command(path, "--version").Run(); err != nil {
-			err = exec.Command(path, "--help").Run()
-		}
-	}
 	if err != nil {
 		t.Skipf("SKIPPED: no %s (%s), so this template is NOT CHECKED by an external program: %v", name, source, err)
 	}
@@ -43,6 +39,7 @@ func run(t *testing.T, stdin string, program string, args ...string) (code int, 
 	var out bytes.Buffer
 	cmd := exec.Command(program, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &out
+	cmd.Env = append(os.Environ(), "CHECKPOINT_DISABLE=1") // or Terraform and Packer look for updates
 	err := cmd.Run()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		return exit.ExitCode(), out.String()
@@ -210,10 +207,15 @@ func simulateBoth(t *testing.T, policy, resourcePolicy string, requests []reques
 	return answers
 }
 
+// installing keeps parallel tests from running npm in the same directory.
+var installing sync.Mutex
+
 // simulator installs the simulator with the versions of its lock file, once, into the cache of the repository. @cloud-copilot/iam-simulate
 // has the license AGPL-3.0. Tests run it in a separate process; it is not linked into any program, and not part of a release.
 func simulator(t *testing.T) string {
 	t.Helper()
+	installing.Lock()
+	defer installing.Unlock()
 	source, err := filepath.Abs(filepath.Join("..", "..", "..", "tools", "iam"))
 	if err != nil {
 		t.Fatal(err)
@@ -243,7 +245,8 @@ func simulator(t *testing.T) string {
 	}
 	npm := tool(t, "npm", fromDebian)
 	if code, out := run(t, "", npm, "ci", "--prefix", installed, "--no-audit", "--no-fund"); code != 0 {
-		t.Skipf("SKIPPED: npm cannot install the IAM simulator, so the policy is NOT CHECKED:\n%s", out)
+		os.RemoveAll(installed) // or the next test would take older modules for those of the lock file
+		t.Fatalf("npm ci exits with %d:\n%s", code, out)
 	}
 	return installed
 }
