@@ -1,0 +1,11 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/compat"
+)
+
+func TestCompat_Commands(t *testing.T) {
+	compat.Check(t, "dev", compat.Commands(newRootCommand()))
+}

@@ -1,0 +1,195 @@
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
+)
+
+// TestRecord makes the daemon write everything that it stores, and packs that into [storedName].
+func TestRecord(t *testing.T) {
+	if Recording() == "" {
+		t.Skip("SKIPPED: only make baseline runs it")
+	}
+	program := rigtest.Daemon(t)
+	c := &recorder{dir: t.TempDir()}
+	c.cluster = openCluster(t, program, rig.Options{EtcdArgs: []string{"--quota-backend-bytes=1073741824"}})
+	stopClaims := c.watchClaim()
+	must(t, c.Launch(c.ctx, 3))
+
+	first := c.settle()
+	member, _ := first.Follower()
+	c.change(&member, "first/")
+	c.run(program, &member, "archive", "verify", "--repair")
+	c.run(program, &member, "restore", "--cluster", "--yes") // keeps the data of the first cluster
+	second := c.replaced(first)
+	member, _ = second.Follower()
+	leader, _ := second.Leader()
+	c.change(&member, "second/")
+	stopKeys := c.watchKeys(&leader)
+
+	c.force(&member) // keeps data with writes that the cluster lacks
+	member, _ = c.settle().Instance(member.ID)
+	c.copyDisk(&member, "voter")
+
+	client := c.client(&leader)
+	c.wait(func(*clusterview.View) error { // etcd refuses for 5 s after a member has joined
+		_, err := client.MemberRemove(c.ctx, member.Etcd.MemberID)
+		return err
+	})
+	c.waitForFile(c.disk(&member, "data", "set-aside", "*", "appliance.json"))
+	c.copyDisk(&member, "removed")
+	c.settle()
+
+	c.upgrade()
+	c.change(&leader, "upgraded/")
+	c.save("claims", stopClaims())
+	c.save("keys", stopKeys())
+	c.copyArchive()
+	// The logs of etcd are mostly holes. Private keys do not belong in a repository.
+	output(t, exec.Command("tar", "--sparse", "--owner=0", "--group=0", "--exclude=*.tmp", "--exclude=etcd.log",
+		"--exclude=*.pem", "--exclude=*.key", "-C", c.dir, "-czf", File(t, Recording(), storedName), "."))
+}
+
+type recorder struct {
+	*cluster
+	dir string
+}
+
+func (c *recorder) save(name string, content []byte) {
+	file := filepath.Join(c.dir, name)
+	must(c.t, os.MkdirAll(filepath.Dir(file), 0o700))
+	must(c.t, os.WriteFile(file, content, 0o600))
+}
+
+// change writes each kind of event, in two objects of the archive.
+func (c *recorder) change(in *clusterview.Instance, prefix string) {
+	c.archived()
+	client := c.client(in)
+	lease, err := client.Grant(c.ctx, 3600)
+	must(c.t, err)
+	for _, ops := range [][]clientv3.Op{
+		{clientv3.OpPut(prefix+"a", "1"), clientv3.OpPut(prefix+"b", "\x00\xff"), clientv3.OpPut(prefix+"c", "")},
+		{clientv3.OpPut(prefix+"a", "2", clientv3.WithLease(lease.ID)), clientv3.OpDelete(prefix + "c")},
+	} {
+		_, err := client.Txn(c.ctx).Then(ops...).Commit()
+		must(c.t, err)
+		c.archived()
+	}
+}
+
+// force runs the server of a member with --force-new-cluster for a moment, and writes to it.
+func (c *recorder) force(in *clusterview.Instance) {
+	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", c.EtcdPID(in.ID)))
+	must(c.t, errors.Join(err, os.WriteFile(c.disk(in, "hold"), nil, 0o600)))
+	_, daemonErr := c.KillDaemon(c.ctx, in.ID)
+	_, etcdErr := c.KillEtcd(c.ctx, in.ID)
+	must(c.t, errors.Join(daemonErr, etcdErr))
+
+	args := strings.Split(string(line)+"--force-new-cluster", "\x00")
+	forced := exec.CommandContext(c.ctx, args[0], args[1:]...)
+	must(c.t, forced.Start())
+	_, err = c.client(in).Put(c.ctx, "only-here", "1")
+	must(c.t, errors.Join(err, forced.Process.Signal(os.Interrupt)))
+	_ = forced.Wait()
+
+	must(c.t, os.Remove(c.disk(in, "hold")))
+	c.waitForFile(c.disk(in, "data", "kept", "*-may-have-writes-of-its-own", "appliance.json"))
+}
+
+func (c *recorder) waitForFile(pattern string) {
+	for found := []string(nil); len(found) == 0; time.Sleep(5 * time.Millisecond) {
+		if c.ctx.Err() != nil {
+			c.t.Fatalf("no file %s", pattern)
+		}
+		found, _ = filepath.Glob(pattern)
+	}
+}
+
+func (c *recorder) copyDisk(in *clusterview.Instance, name string) {
+	must(c.t, c.Freeze(in.ID))
+	must(c.t, os.MkdirAll(filepath.Join(c.dir, "disks"), 0o700))
+	output(c.t, exec.Command("cp", "-a", "--sparse=always", c.disk(in, "data"), filepath.Join(c.dir, "disks", name)))
+	must(c.t, c.Thaw(in.ID))
+}
+
+func (c *recorder) copyArchive() {
+	objects, err := c.store().List(c.ctx, "", "", "")
+	must(c.t, err)
+	for _, object := range objects {
+		body, err := c.store().Get(c.ctx, object.Name)
+		must(c.t, err)
+		content, err := io.ReadAll(body)
+		must(c.t, errors.Join(err, body.Close()))
+		c.save(filepath.Join("archive", object.Name), content)
+	}
+}
+
+// collect runs a function until stop is called, which returns the distinct lines that it has found.
+func (c *recorder) collect(find func(ctx context.Context, found func(string))) (stop func() []byte) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	var lines []string
+	var running sync.WaitGroup
+	running.Go(func() {
+		find(ctx, func(line string) {
+			if !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		})
+	})
+	return func() []byte {
+		cancel()
+		running.Wait()
+		return []byte(strings.Join(lines, "\n") + "\n")
+	}
+}
+
+func (c *recorder) watchClaim() (stop func() []byte) {
+	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, c.Cloud.DNS())
+	}}
+	return c.collect(func(ctx context.Context, found func(string)) {
+		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+			texts, _ := resolver.LookupTXT(ctx, "_etcd-bootstrap."+c.Name()+".")
+			for _, text := range texts {
+				found(text)
+			}
+		}
+	})
+}
+
+func (c *recorder) watchKeys(in *clusterview.Instance) (stop func() []byte) {
+	client := c.client(in)
+	now, err := client.Get(c.ctx, effects.KeyPrefix, clientv3.WithPrefix())
+	must(c.t, err)
+	return c.collect(func(ctx context.Context, found func(string)) {
+		for _, kv := range now.Kvs {
+			found(fmt.Sprintf("%s %s", kv.Key, kv.Value))
+		}
+		since := clientv3.WithRev(now.Header.Revision + 1)
+		for change := range client.Watch(ctx, effects.KeyPrefix, clientv3.WithPrefix(), since) {
+			for _, event := range change.Events {
+				if event.Type == clientv3.EventTypePut {
+					found(fmt.Sprintf("%s %s", event.Kv.Key, event.Kv.Value))
+				}
+			}
+		}
+	})
+}
