@@ -27,11 +27,24 @@ DAEMON  := bin/etcd-appliance
 DEV     := bin/dev
 # The trace of gRPC uses reflection, for which the linker keeps more: 10 MB of the program, and 7 MB of its memory.
 TAGS       := -tags grpcnotrace
+# For tools that run go themselves. Without the tag they would compile everything again.
+WITH_TAGS   = $(GOFLAGS) $(subst -tags ,-tags=,$(TAGS))
 CODE     = $(wildcard agent states effects sim cmd docs)
-# Simulations create much garbage and keep little, so more memory saves them a fifth of their time.
-TEST    := GOGC=400 go test $(TAGS)
 TOOLS   := go tool -modfile=cmd/tools/go.mod
-LINT    := go tool -modfile=cmd/tools/lint/go.mod golangci-lint
+LINT    := go tool -modfile=$(CURDIR)/cmd/tools/lint/go.mod golangci-lint
+
+# With TEST_RESULTS=DIR, as in .ci/run, each go test stores its results there, for make skips.
+# record stores the result (pass or skip) of a check that is not a go test.
+ifdef TEST_RESULTS
+GO_TEST := $(TOOLS) gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg \
+	--hide-summary skipped,output --jsonfile "$$(mktemp '$(TEST_RESULTS)/XXXXXX.json')" --
+record   = echo '{"Action": "$(1)", "Package": "make", "Test": "$@"}' >'$(TEST_RESULTS)/$@.json'
+else
+GO_TEST := go test
+record   = true
+endif
+# Simulations create much garbage and keep little, so more memory saves them a fifth of their time.
+TEST    := GOGC=400 $(GO_TEST) $(TAGS)
 
 # The minor versions that the tests upgrade through, and those of the demo.
 MINORS      := 2.3 3.0 3.5 3.6 3.7
@@ -41,6 +54,10 @@ ETCDUTL     := .cache/etcd/bin/etcdutl
 # Architectures of a release.
 ARCHES      ?= amd64 arm64
 server       = $(1:%=.cache/etcd/%/etcd)
+
+# The releases with which this commit must be compatible, as git tags or commits, the newest last.
+COMPAT   := cmd/internal/compat
+RELEASED := $(shell find $(COMPAT)/testdata -mindepth 1 -maxdepth 1 -type d -printf '%f\n' | sort -V)
 
 # Simulated clusters that `make test` and `make sim` run.
 N ?= 1000
@@ -138,6 +155,17 @@ $(COREDNS): cmd/tools/coredns/go.mod cmd/tools/coredns/go.sum cmd/tools/coredns/
 	go build -C cmd/tools/coredns -ldflags '-s -w' -o $(CURDIR)/$@.new .
 	@mv -f $@.new $@
 
+.PHONY: released
+released: $(RELEASED:%=.cache/released/%/api) ## build the daemon and list the exported API of each earlier release, in .cache/released (once)
+
+.cache/released/%/etcd-appliance .cache/released/%/api: cmd/tools/go.sum
+	$(call say,build release $*)
+	@git cat-file -e '$*^{commit}' || { echo 'this clone lacks release $*: run git fetch --unshallow --tags' >&2; exit 1; }
+	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive '$*' | tar -x -C $(@D)/source
+	go build -C $(@D)/source $(TAGS) -ldflags '-s -w -X main.version=$*' -o ../etcd-appliance ./cmd/etcd-appliance
+	apidiff=$$($(TOOLS) -n apidiff) && cd $(@D)/source && GOFLAGS='$(WITH_TAGS)' "$$apidiff" -m -w ../api "$$(go list -m)"
+	@rm -rf $(@D)/source
+
 .PHONY: image
 image: ## build the container image for this machine, and load it into docker, podman or buildah
 	$(MAKE) dist ARCHES=$$(go env GOHOSTARCH)
@@ -180,10 +208,10 @@ dist-test: ## build the release for this machine only, and test it
 # Needs root, the packages that .ci/run installs, and the archive from dist-test. MACHINES=keep keeps the machines running until Ctrl-C,
 # and TESTFLAGS='-run TestCluster/form' selects tests: docs/machines.md.
 .PHONY: machine-test
-machine-test: .cache/machines/base ## boot machines that install the release as on EC2, and test failures of machines
+machine-test: .cache/released/$(lastword $(RELEASED))/etcd-appliance .cache/machines/base ## boot machines that install the release as on EC2, and test failures of machines
 	$(call say,machines)
-	cmd/tools/release/previous.sh .cache/machines/previous
-	MACHINES=$(or $(MACHINES),1) go test -v -count=1 -timeout $(if $(filter keep,$(MACHINES)),0,20m) $(TESTFLAGS) ./sim/localcloud/machine
+	cp $< .cache/machines/previous
+	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -timeout $(if $(filter keep,$(MACHINES)),0,20m) $(TESTFLAGS) ./sim/localcloud/machine
 
 ##### Test
 
@@ -206,7 +234,7 @@ test-offline: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## r
 
 # What needs root is in targets of its own: image-test and machine-test.
 .PHONY: test-all
-test-all: sim-all test-go ## run every test
+test-all: sim-all test-go compat ## run every test
 
 # The packages with tests that -short skips. The results of the others are cached once make test has run.
 LONG = $(addprefix ./,$(shell grep -rlE --include=*_test.go 'testing\.Short\(\)|rigtest\.' $(CODE) | xargs -n 1 dirname | sort -u))
@@ -217,18 +245,46 @@ test-go: build dev etcd s3 coredns ## run every go test: real servers, real AWS 
 	$(DEV) diagram --check docs/states.md
 	$(call say,go test)
 	$(TEST) -short $(TESTFLAGS) ./...
-	$(TEST) -timeout 40m $(TESTFLAGS) $(LONG)
+	$(TEST) -timeout 40m $(TESTFLAGS) $(filter-out ./$(COMPAT),$(LONG))
+	go test -C cmd/tools ./...
+
+# EA_BIN=FILE tests another build of the daemon. The results are not cached, because Go does not
+# know the inputs of the programs that these tests run.
+.PHONY: compat
+compat: released $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## compare the exported API with earlier releases, and run their daemons in one cluster with this one
+	$(call say,compatibility with $(RELEASED))
+	GOFLAGS='$(WITH_TAGS)' $(GO_TEST) -count=1 -timeout 20m $(TESTFLAGS) ./$(COMPAT)
+
+.PHONY: baseline
+baseline: $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record this commit as a release with which all later ones must be compatible
+	@git diff --quiet HEAD || { echo 'commit your changes first' >&2; exit 1; }
+	mkdir $(COMPAT)/testdata/$(VERSION)
+	COMPAT_RECORD=$(VERSION) go test $(TAGS) -count=1 -run TestRecord ./$(COMPAT)
+	COMPAT_RECORD=$(VERSION) go test $(TAGS) -count=1 -run TestCompat_ ./cmd/...
+
+.PHONY: skips
+skips: ## print the tests that all runs with TEST_RESULTS=DIR have skipped, and fail if one is not in .ci/skips.txt
+	@go run -C cmd/tools ./skips $(CURDIR)/.ci/skips.txt $(abspath $(wildcard $(TEST_RESULTS:%=%/*.json)))
 
 .PHONY: e2e
 e2e: build etcd s3 coredns ## run every test with real etcd servers, also those that test-all skips: half an hour
 	$(call say,go test with real servers)
-	E2E=all go test $(TAGS) -count=1 -timeout 60m $(TESTFLAGS) ./cmd/etcd-appliance/... ./cmd/dev ./effects/... ./sim/localcloud/... ./sim/etcdconformance
+	E2E=all $(GO_TEST) $(TAGS) -count=1 -timeout 60m $(TESTFLAGS) ./cmd/etcd-appliance/... ./cmd/dev ./effects/... ./sim/localcloud/... ./sim/etcdconformance
 
-# The race detector needs cgo. It is not part of `test` because it makes the
-# simulator some ten times slower.
+# The race detector needs cgo. It is not part of `test` because it compiles everything again. states
+# and the simulator have no goroutines. Most goroutines of the daemon meet only in a real cluster:
+# make compat EA_BIN=.cache/race/etcd-appliance runs one.
+CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
+	$(addprefix ./cmd/etcd-appliance/internal/,connect instance preflight status)
+# The generated clients of the SDK would take half of the time to compile.
+RACE := $(TAGS) -race -gcflags='github.com/aws/aws-sdk-go-v2/service/...=-race=false -l -dwarf=false'
+# These repeat the goroutines of other tests with many inputs, and take as long as all the others.
+RACE_OMITS := TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData
 .PHONY: race
-race: etcd ## run the tests of states, agent, effects and sim under the race detector
-	CGO_ENABLED=1 go test $(TAGS) -race -timeout 30m $(TESTFLAGS) ./states ./agent ./effects/... ./sim/...
+race: $(call server,$(MINORS)) ## run the short tests of the concurrent packages under the race detector, and build a daemon with it
+	$(call say,race detector)
+	CGO_ENABLED=1 GOGC=400 $(GO_TEST) $(RACE) -short -vet=off -skip '$(RACE_OMITS)' $(TESTFLAGS) $(CONCURRENT)
+	CGO_ENABLED=1 go build $(RACE) -ldflags '-s -w' -o .cache/race/etcd-appliance ./cmd/etcd-appliance
 
 # A failure from one machine must be reproducible on another, also with 32 bits or one core. It is not part of `test` because it builds
 # everything again.
@@ -239,10 +295,12 @@ determinism: dev ## run the same seeds as a program of 32 bits and on one core: 
 	@campaign() { "$$@" sim --seeds 20 --from 91 | grep -o 'hash [0-9a-f]*'; }; \
 	want=$$(campaign $(DEV)); \
 	one=$$(GOMAXPROCS=1 campaign $(DEV)); \
-	if .cache/test/dev-386 --help >/dev/null 2>&1; then \
-		small=$$(campaign .cache/test/dev-386); \
-	else \
+	code=0; .cache/test/dev-386 --help >/dev/null || code=$$?; \
+	if [ $$code = 126 ]; then \
 		echo '** THIS MACHINE RUNS NO PROGRAMS OF 32 BITS: their runs are NOT COMPARED'; small=$$want; \
+		$(call record,skip); \
+	else \
+		small=$$(campaign .cache/test/dev-386); \
 	fi; \
 	printf '%s\n' "64 bits:  $$want" "one core: $$one" "32 bits:  $$small"; \
 	[ "$$want" = "$$one" ] && [ "$$want" = "$$small" ]
@@ -316,12 +374,14 @@ tidy:
 vet:
 	$(call say,go vet)
 	go vet $(TAGS) ./...
+	go vet -C cmd/tools ./...
 
 lint:
 	$(call say,staticcheck)
 	$(TOOLS) staticcheck $(TAGS) ./...
 	$(call say,golangci-lint)
 	$(LINT) run --build-tags grpcnotrace ./...
+	cd cmd/tools && $(LINT) run ./...
 
 # A known vulnerability fails the check. An unreachable database only prints a
 # warning, so that the build also works in a closed network. VULNDB= names a mirror
@@ -332,8 +392,9 @@ vuln:
 	out=$$($(TOOLS) govulncheck $(if $(VULNDB),-db $(VULNDB)) ./... 2>&1) || code=$$?; \
 	printf '%s\n' "$$out"; \
 	case "$$code:$$out" in \
-	0:*) ;; \
+	0:*) $(call record,pass) ;; \
 	1:*'govulncheck: fetching vulnerabilities:'*) \
+		$(call record,skip); \
 		echo '**********************************************************************'; \
 		echo '** NOT CHECKED FOR KNOWN VULNERABILITIES: govulncheck could not     **'; \
 		echo '** fetch its database (the error is above). Run `make vuln` where   **'; \

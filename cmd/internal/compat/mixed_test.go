@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"testing"
 
@@ -18,6 +19,7 @@ func TestMixedCluster_LosesNoWrite(t *testing.T) {
 	for _, release := range Releases(t) {
 		t.Run(release, func(t *testing.T) {
 			released, current := built(t, release, "etcd-appliance"), rigtest.Daemon(t)
+			output(t, exec.Command(current, "version")) // EA_BIN may name no program
 			c := &mixed{cluster: openCluster(t, released, rig.Options{})}
 			must(t, c.Launch(c.ctx, 3))
 			c.settle()
