@@ -193,7 +193,7 @@ func (k *keptData) delete(ctx context.Context, out io.Writer, item keptItem) err
 	if err := archive.Dismiss(ctx, k.store, item.notice); err != nil {
 		return operator.ExplainArchive(fmt.Errorf("dismiss %s in the archive: %w", item.notice, err))
 	}
-	fmt.Fprintf(out, "Dismissed %s in the archive. The leader's report ends within 2 minutes.\n", item.notice)
+	fmt.Fprintf(out, "Dismissed %s in the archive\n", item.notice)
 	return nil
 }
 

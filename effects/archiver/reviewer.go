@@ -27,9 +27,10 @@ type AsideData interface {
 }
 
 const (
-	relistAfter  = 2 * time.Second // an operator may have deleted a directory
-	noticesAfter = 2 * time.Minute
-	longestRest  = time.Minute // after failed reviews
+	relistAfter  = 2 * time.Second  // an operator may have deleted a directory
+	noticesAfter = 2 * time.Minute  // S3 charges for each listing
+	dismissAfter = 10 * time.Second // while there are notices, whose reports an operator wants to see end
+	longestRest  = time.Minute      // after failed reviews
 )
 
 // Reviewer implements the port of that name in package effects.
@@ -57,7 +58,9 @@ func (r *Reviewer) Inspect(changed, leads bool) states.Aside {
 			r.facts.Directories, r.listed = list, now
 		}
 	}
-	if leads && r.ports.Archived && !r.reading && !now.Before(r.readAt) {
+	if !leads {
+		r.readAt = time.Time{}
+	} else if r.ports.Archived && !r.reading && !now.Before(r.readAt) {
 		r.reading = true
 		r.ports.Beside(r.readNotices)
 	}
@@ -71,6 +74,9 @@ func (r *Reviewer) readNotices(ctx context.Context) {
 	r.reading, r.readAt = false, r.ports.Clock.Now().Add(noticesAfter)
 	if err == nil { // the writer reports an archive that cannot be reached
 		r.facts.Archived = names
+	}
+	if len(names) > 0 {
+		r.readAt = r.ports.Clock.Now().Add(dismissAfter)
 	}
 }
 
