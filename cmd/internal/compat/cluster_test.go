@@ -43,7 +43,7 @@ exec ./daemon "$@"
 
 // crash matches what the runtime of Go prints. The rig restarts a daemon that has crashed, and the
 // race detector lets it continue, so only the log shows either.
-var crash = regexp.MustCompile(`(?ms)^(WARNING: DATA RACE|panic: |fatal error: ).*`)
+var crash = regexp.MustCompile(`(?ms)^WARNING: DATA RACE.*?^=====|^(panic|fatal error): .*`)
 
 // openCluster prepares a cluster of etcd 3.6 whose first instances all run one program.
 func openCluster(t *testing.T, program string, o rig.Options) *cluster {

@@ -102,7 +102,7 @@ func Refuse(t *testing.T, part, release string, changes []string) {
 		}
 	}
 	if len(changes) > 0 {
-		t.Errorf("incompatible with release %s (see CONTRIBUTING.md, \"Stay compatible\"):\n%s: %s",
+		t.Errorf("lost or changed since release %s (see CONTRIBUTING.md, \"Stay compatible\"):\n%s: %s",
 			release, part, strings.Join(changes, "\n"+part+": "))
 	}
 }
