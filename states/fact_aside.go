@@ -10,9 +10,10 @@ import (
 type Aside struct {
 	Directories []AsideData // on this instance, the oldest first
 	Archived    []string    // names in the archive that no operator has dismissed; only the leader reads them
+	Added       time.Time   // when the daemon has last found a new directory
 	Reviewing   bool
-	Error       string    // why the last review failed; empty if it did not
-	Failing     time.Time // since when every review has failed
+	Comparing   bool   // the present review needs the server of this instance
+	Error       string // why the last review failed; empty if it did not
 }
 
 // AsideData is one directory in set-aside/ or kept/.

@@ -73,8 +73,12 @@ func (t *turn) terminationUnclear() bool {
 // hasUnreviewedData reports whether data that was set aside is still to be compared or copied.
 func (t *turn) hasUnreviewedData() bool {
 	return slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool {
-		return d.NeedsComparison(cmp.Or(t.Disk.Cluster, t.Cluster.ID)) || t.Archive.Configured && d.NeedsCopy()
+		return t.needsComparison(&d) || t.Archive.Configured && d.NeedsCopy()
 	})
+}
+
+func (t *turn) needsComparison(d *AsideData) bool {
+	return d.NeedsComparison(cmp.Or(t.Disk.Cluster, t.Cluster.ID))
 }
 
 // savesAside reports whether an instance that is being terminated must wait until that data is in

@@ -3,17 +3,22 @@ package states
 import (
 	"fmt"
 	"slices"
+	"time"
 )
+
+// reviewTime is enough for an ordinary repair to join again, and to review its old data.
+const reviewTime = 3 * time.Minute
 
 // reviewData has data that was set aside compared with the cluster, once this instance is a voter of
 // an undisputed history again. An instance that is being terminated copies it to the archive instead.
 func (t *turn) reviewData(v *verdict) {
 	switch {
-	case len(t.Aside.Directories) == 0 || t.Aside.Reviewing:
+	case len(t.Aside.Directories) == 0:
 	case t.State == Leaving:
-		if t.savesAside() {
+		if t.savesAside() && (!t.Aside.Reviewing || t.Aside.Comparing) {
 			v.commands = append(v.commands, ReviewData{CopyOnly: true})
 		}
+	case t.Aside.Reviewing:
 	case t.hasUnreviewedData() && t.Local().Serves() && t.Disk.Joined && t.runsListed() && !t.suspectsFork():
 		v.commands = append(v.commands, ReviewData{})
 	}
@@ -22,12 +27,16 @@ func (t *turn) reviewData(v *verdict) {
 // reportKept reports data that may have writes the cluster lacks, until an operator deletes it.
 func (t *turn) reportKept(v *verdict) {
 	a := &t.Aside
+	late := t.Now.Sub(a.Added) > reviewTime
 	for i := range a.Directories {
-		if d := &a.Directories[i]; d.Review.Missing != "" {
+		switch d := &a.Directories[i]; {
+		case d.Review.Missing != "":
 			v.report(DataKept, fmt.Sprintf("kept/%s %s: run etcd-appliance kept diff %[1]s", d.Name, d.Review.Missing))
+		case late && t.needsComparison(d):
+			v.report(DataKept, fmt.Sprintf("%s was set aside, and is not compared with the cluster yet: run etcd-appliance kept diff %[1]s", d.Name))
 		}
 	}
-	if a.Error != "" && t.Local().Serves() && t.hasUnreviewedData() && t.Now.Sub(a.Failing) > reportAfter {
+	if a.Error != "" && late && t.hasUnreviewedData() {
 		v.report(DataKept, "data that was set aside cannot be reviewed: "+a.Error)
 	}
 	if t.State != LeadingHousekeeping {

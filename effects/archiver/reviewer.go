@@ -41,6 +41,8 @@ type Reviewer struct {
 	facts   states.Aside
 	listed  time.Time
 	retryAt time.Time
+	failing time.Time // since when every review has failed
+	stop    func()    // of the present review
 	reading bool
 	readAt  time.Time // when the notices are read next
 }
@@ -55,6 +57,9 @@ func (r *Reviewer) Inspect(changed, leads bool) states.Aside {
 	now := r.ports.Clock.Now()
 	if changed || now.Sub(r.listed) >= relistAfter {
 		if list, err := r.ports.Aside.ListAside(); err == nil { // else the disk reports its own error
+			if len(list) > len(r.facts.Directories) {
+				r.facts.Added = now
+			}
 			r.facts.Directories, r.listed = list, now
 		}
 	}
@@ -81,18 +86,23 @@ func (r *Reviewer) readNotices(ctx context.Context) {
 }
 
 // Start reviews all directories, unless a review runs or has failed a moment ago. Without an
-// endpoint nothing is compared, and so everything is copied.
+// endpoint nothing is compared, and so everything is copied. That stops a review that compares: it
+// would wait for the server of an instance that has little time left.
 func (r *Reviewer) Start(instance string, cluster uint64, endpoint string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.facts.Comparing && endpoint == "" {
+		r.facts.Comparing = false
+		r.stop()
+	}
 	if r.facts.Reviewing || r.ports.Clock.Now().Before(r.retryAt) {
 		return
 	}
-	r.facts.Reviewing = true
-	r.ports.Beside(func(ctx context.Context) {
+	r.facts.Reviewing, r.facts.Comparing = true, endpoint != ""
+	r.stop = r.ports.Beside(func(ctx context.Context) {
 		list, err := r.ports.Aside.ListAside()
 		for _, d := range list {
-			if failed := (&review{r.ports, instance, cluster, endpoint}).run(ctx, d); failed != nil {
+			if failed := (&review{r.ports, instance, cluster, endpoint}).run(ctx, d); failed != nil && ctx.Err() == nil {
 				err = errors.Join(err, fmt.Errorf("%s: %w", d.Name, failed))
 			}
 		}
@@ -104,16 +114,16 @@ func (r *Reviewer) finish(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.ports.Clock.Now()
-	r.facts.Reviewing, r.listed = false, time.Time{}
+	r.facts.Reviewing, r.facts.Comparing, r.listed = false, false, time.Time{}
 	if err == nil {
-		r.facts.Error, r.facts.Failing = "", time.Time{}
+		r.facts.Error, r.failing = "", time.Time{}
 		return
 	}
-	if r.facts.Failing.IsZero() {
-		r.facts.Failing = now
+	if r.failing.IsZero() {
+		r.failing = now
 		r.ports.Log.Warn().Err(err).Msg("cannot review the data that was set aside, retrying")
 	}
-	r.facts.Error, r.retryAt = err.Error(), now.Add(min(time.Second+now.Sub(r.facts.Failing), longestRest))
+	r.facts.Error, r.retryAt = err.Error(), now.Add(min(time.Second+now.Sub(r.failing), longestRest))
 }
 
 // review decides the fate of data directories.

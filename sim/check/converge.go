@@ -117,7 +117,7 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 			continue
 		}
 		voters++
-		if n != nil && (n.HoldsMember(cluster, m.ID) || n.Keeps(cluster)) {
+		if n != nil && (n.HoldsMember(cluster, m.ID) || n.Keeps(cluster) || isForcedMember(n, cluster)) {
 			left++
 		} else if n := c.nodeAt(m.Address); n != nil && n.HoldsMember(cluster, m.ID) {
 			left++
@@ -134,8 +134,28 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 		return majorityOfDataLost, fmt.Sprintf("faults left the data of %d of %d voters", left, voters)
 	case cluster.Undecided():
 		return noMajorityAgrees, "faults left members with different data, and no majority"
+	case c.forcedAmongEmpty(cluster):
+		return emptyOrDown, "a member was forced, and instances without data look like a majority that is down"
 	}
 	return nil, ""
+}
+
+func isForcedMember(n *world.Node, cluster *etcdfake.Cluster) bool {
+	return !n.Terminated && !n.Hung && n.Etcd.WasForcedInto(cluster)
+}
+
+// forcedAmongEmpty reports whether an instance without data sees a quorum of other instances outside
+// a forced history. It cannot know that they are no quorum of the data.
+func (c *Checker) forcedAmongEmpty(cluster *etcdfake.Cluster) bool {
+	forced, outside, empty := false, 0, false
+	for _, n := range c.world.Running() {
+		forced = forced || isForcedMember(n, cluster)
+		if !slices.ContainsFunc(cluster.Members(), func(m states.Member) bool { return m.Key() == n.ID }) {
+			outside++
+			empty = empty || n.Etcd.DiskState() != states.DiskMember
+		}
+	}
+	return forced && empty && outside > states.Quorum(c.world.Plan.Nodes)
 }
 
 // claimLost says why no cluster may ever form: before the first one served, an instance ended that the claim can name, or lost its data.

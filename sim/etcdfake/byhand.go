@@ -183,3 +183,6 @@ func (n *Node) IsForced() bool {
 	d := n.disk
 	return d.state == states.DiskMember && d.damage == intact && !d.swapped() && d.cluster.from != nil
 }
+
+// WasForcedInto reports whether the data directory is readable, and that of this forced history.
+func (n *Node) WasForcedInto(c *Cluster) bool { return n.IsForced() && n.disk.cluster == c }
