@@ -22,6 +22,9 @@ func (t *turn) runRemoved() verdict {
 		return v
 	case !checked && t.Now.Sub(exited) < memberListTimeout:
 		v.why = "etcd ended because it was told that its member was removed: checking the member list"
+		if t.Process.Exits > 2 { // the first check is not over before
+			t.reportExpelled(&v)
+		}
 		return v
 	}
 	restart, witness := t.restart(), "the member list does"
@@ -30,8 +33,14 @@ func (t *turn) runRemoved() verdict {
 	}
 	restart.needs = v.needs
 	restart.why = "etcd was told that its member was removed, which " + witness + " not confirm: " + restart.why
-	if t.Process.Exits > 1 {
-		restart.report(RemovalNotConfirmed, "etcd ends because something answers with status 403 at the address of a peer: check for a proxy between the members, another server at the address of a member that is down, or a member that was started with --force-new-cluster")
-	}
+	t.reportExpelled(&restart)
 	return restart
+}
+
+// reportExpelled reports a server that keeps being told of its removal. The report also stands for
+// the moment that it runs between two exits: its data may have writes that clients cannot read.
+func (t *turn) reportExpelled(v *verdict) {
+	if t.Process.Exits > 1 && t.Process.Reason == ExitRemoved && !t.Local().Serves() {
+		v.report(RemovalNotConfirmed, "etcd ends because something answers with status 403 at the address of a peer: check for a proxy between the members, another server at the address of a member that is down, or a member that was started with --force-new-cluster")
+	}
 }

@@ -14,7 +14,7 @@ func TestContributing_ExampleIsCurrent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := regexp.MustCompile("(?m)^\\| .* \\| \\[.*\\]\\(([^)#]+).*\\) \\| `(.+)` \\|$").FindAllStringSubmatch(string(page), -1)
+	rows := regexp.MustCompile("(?m)^\\| .* \\| \\[.*\\]\\(([^)#:]+)(?:#.*)?\\) \\| `(.+)` \\|$").FindAllStringSubmatch(string(page), -1)
 	for _, row := range rows {
 		file, quote := row[1], row[2]
 		text, err := os.ReadFile("../" + file)

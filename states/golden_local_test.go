@@ -26,7 +26,9 @@ func (d *goldenCase) disk(rest string) error {
 			disk.Restored = true
 		case w == "aside":
 			disk.SetAside = true
-			d.o.Aside.Directories = append(d.o.Aside.Directories, AsideData{Name: "old"})
+			d.o.Aside.Directories, d.o.Aside.Added = append(d.o.Aside.Directories, AsideData{Name: "old"}), d.o.Now
+		case w == "comparing", w == "copying":
+			d.o.Aside.Reviewing, d.o.Aside.Comparing = true, w == "comparing"
 		case strings.HasPrefix(w, "kept="):
 			review := Review{Done: true, Missing: "has changes of 20 keys that the cluster lacks"}
 			d.o.Aside.Directories = append(d.o.Aside.Directories, AsideData{Name: strings.TrimPrefix(w, "kept="), Kept: true, Review: review})

@@ -10,6 +10,7 @@ func (t *turn) run() verdict {
 	}
 	local := t.Local()
 	v := verdict{needs: Needs{Cluster: restCluster}, commands: t.finishJoin()}
+	t.reportExpelled(&v)
 	switch {
 	case local.Protected:
 		v.why = "etcd requires a user: authentication is enabled"
