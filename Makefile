@@ -239,6 +239,10 @@ test-all: sim-all test-go compat ## run every test
 # The packages with tests that -short skips. The results of the others are cached once make test has run.
 LONG = $(addprefix ./,$(shell grep -rlE --include=*_test.go 'testing\.Short\(\)|rigtest\.' $(CODE) | xargs -n 1 dirname | sort -u))
 
+# The tests behind the gate `rarely` that are cheap enough for every run.
+CHEAP := TestHandwork/left_running|TestHandwork/data_of|TestRecover_WithoutOperator/^3_members$$
+CHEAP := $(CHEAP)|TestDowngrade_FinishesAfterInstanceIsReplaced
+
 .PHONY: test-go
 test-go: build dev etcd s3 coredns ## run every go test: real servers, real AWS tools
 	$(call say,check the diagram in docs/states.md)
@@ -246,6 +250,7 @@ test-go: build dev etcd s3 coredns ## run every go test: real servers, real AWS 
 	$(call say,go test)
 	$(TEST) -short $(TESTFLAGS) ./...
 	$(TEST) -timeout 40m $(TESTFLAGS) $(filter-out ./$(COMPAT),$(LONG))
+	E2E=all $(TEST) -run '$(CHEAP)' $(TESTFLAGS) ./cmd/etcd-appliance
 	go test -C cmd/tools ./...
 
 # EA_BIN=FILE tests another build of the daemon. The results are not cached, because Go does not
