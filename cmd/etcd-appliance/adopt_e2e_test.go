@@ -55,9 +55,11 @@ func predecessorRig(t *testing.T, servers string) (context.Context, *rig.Predece
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
+	const older = "the stacks of the predecessor lack it"
 	p, err := rig.StartPredecessor(ctx, rig.Options{
 		Daemon: rigtest.Daemon(t), EtcdDir: servers, EtcdVersion: "2.3", V2: true, Dir: t.TempDir(), Warn: func(err error) { t.Error(err) },
-	})
+		Without: rig.Without{TLS: older, Archive: older, Hooks: older, MaintenancePolicy: older},
+	}.DefaultStack())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
@@ -39,9 +38,7 @@ func TestArchive_ContinuesWithTheNextLeader(t *testing.T) {
 	if !found {
 		t.Fatal("no leader")
 	}
-	if err := c.Terminate(ctx, leader.ID); err != nil {
-		t.Fatal(err)
-	}
+	destroy(ctx, t, c.Rig, leader)
 	c.put(100, 200)
 	c.archived()
 }
@@ -52,7 +49,7 @@ func TestArchive_KeepsEveryWriteOfGroupScaledToZero(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	r, _ := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Daemon: rigtest.Daemon(t), Archive: true, Hooks: true, Args: []string{"--compact-after=1s"}}, 3)
+	r, _ := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Args: []string{"--compact-after=1s"}}, 3)
 	var writers []*rig.Writer // their clients send each request to another member
 	for i := range 5 {
 		writers = append(writers, r.Write(fmt.Sprintf("writer%d/", i)))
@@ -128,18 +125,12 @@ func (c *archivedCluster) archived() {
 	if err := c.Archived(c.ctx); err != nil {
 		c.t.Fatal(err)
 	}
-	eventually(c.ctx, c.t, func() error {
-		view, err := c.WaitHealthy(c.ctx, 3)
-		if err != nil {
-			return err
-		}
-		in := view.InService()[0]
-		out, err := c.on(&in, "archive", "verify", "--endpoints", in.Etcd.URL, "s3://backups/prod").CombinedOutput()
-		if err != nil || !strings.Contains(string(out), "the running cluster has the same data") {
-			return fmt.Errorf("%w\n%s", err, out)
-		}
-		return nil
-	})
+	view, err := c.WaitHealthy(c.ctx, 3)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	in := view.InService()[0]
+	c.says(&in, "archive verify", "the running cluster has the same data")
 }
 
 func startMotoS3(ctx context.Context, t *testing.T, bucket string) string {

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,11 +19,13 @@ func TestStatus_AuthenticationLocksDaemonsOut(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	_, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{
+		EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7",
+		Without: rig.Without{TLS: "with its certificate a daemon is the user root"},
+	}, 3)
 	in := view.InService()[0]
 	for _, args := range []string{"user add root:secret", "user grant-role root root", "auth enable"} {
-		command := append([]string{"--endpoints=" + in.Etcd.URL}, strings.Fields(args)...)
-		if out, err := exec.CommandContext(ctx, filepath.Join(rigtest.Etcd(t), "bin", "etcdctl"), command...).CombinedOutput(); err != nil {
+		if out, err := etcdctlOn(ctx, t, r, &in, strings.Fields(args)...).CombinedOutput(); err != nil {
 			t.Fatalf("etcdctl %s: %v\n%s", args, err, out)
 		}
 	}

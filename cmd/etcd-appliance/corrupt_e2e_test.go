@@ -39,7 +39,7 @@ func TestDatabase_ReplacesMemberWithOtherData(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
 			r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: c.minor, EtcdArgs: []string{c.interval}}, 3)
-			client := clientOf(t, urlsOf(view)...)
+			client := clientOf(t, r, urlsOf(view)...)
 			if _, err := client.Put(ctx, "balance", "100"); err != nil {
 				t.Fatal(err)
 			}
@@ -64,7 +64,7 @@ func TestDatabase_ReplacesMemberWithOtherData(t *testing.T) {
 			var addresses []string
 			for _, i := range view.InService() {
 				addresses = append(addresses, i.Address)
-				expectValue(ctx, t, i.Etcd.URL, "balance", "100")
+				expectValue(ctx, t, r, i.Etcd.URL, "balance", "100")
 			}
 			if err := application.Verify(ctx, addresses...); err != nil {
 				t.Error(err)
@@ -83,9 +83,9 @@ func urlsOf(view *clusterview.View) (urls []string) {
 	return urls
 }
 
-func clientOf(t *testing.T, urls ...string) *clientv3.Client {
+func clientOf(t *testing.T, r *rig.Rig, urls ...string) *clientv3.Client {
 	t.Helper()
-	client, err := clientv3.New(clientv3.Config{Endpoints: urls, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{Endpoints: urls, TLS: r.Options().TLS, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func lead(ctx context.Context, t *testing.T, r *rig.Rig, instance string) {
 	}
 	leader, _ := view.Leader()
 	next, _ := view.Instance(instance)
-	if _, err := clientOf(t, leader.Etcd.URL).MoveLeader(ctx, next.Etcd.MemberID); err != nil {
+	if _, err := clientOf(t, r, leader.Etcd.URL).MoveLeader(ctx, next.Etcd.MemberID); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -159,9 +159,9 @@ func compactAll(ctx context.Context, client *clientv3.Client) error {
 }
 
 // expectValue reads a key from the database of one member, without asking the others.
-func expectValue(ctx context.Context, t *testing.T, url, key, value string) {
+func expectValue(ctx context.Context, t *testing.T, r *rig.Rig, url, key, value string) {
 	t.Helper()
-	got, err := clientOf(t, url).Get(ctx, key, clientv3.WithSerializable())
+	got, err := clientOf(t, r, url).Get(ctx, key, clientv3.WithSerializable())
 	if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != value {
 		t.Errorf("%s at %s: %v, %v, want %s", key, url, got, err, value)
 	}

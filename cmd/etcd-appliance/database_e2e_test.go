@@ -26,7 +26,10 @@ func TestDatabase_RecoversWhenFull(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
-			r, _ := rigtest.Start(ctx, t, rig.Options{EtcdDir: oldServers(t, minor), EtcdVersion: minor, EtcdArgs: []string{"--quota-backend-bytes=33554432"}}, 3)
+			r, _ := rigtest.Start(ctx, t, rig.Options{
+				EtcdDir: oldServers(t, minor), EtcdVersion: minor, Without: partsFor(minor),
+				EtcdArgs: []string{"--quota-backend-bytes=33554432"},
+			}, 3)
 			application := r.Write("application/")
 			f := fill(ctx, r)
 			for range 2 {

@@ -26,7 +26,7 @@ import (
 func defaultStack(t *testing.T) rig.Options {
 	t.Helper()
 	return rig.Options{
-		EtcdDir: docsServers(t), EtcdVersion: "3.7", Archive: true, Hooks: true, Authority: true,
+		EtcdDir: docsServers(t), EtcdVersion: "3.7",
 		Args:  []string{"--tag-interval=1s", "--upgrade-soak=1s", "--certificate-port=2382"},
 		Cloud: awsfake.Options{Fault: templateRole(t)},
 	}
@@ -201,7 +201,7 @@ func TestDocs_RestoresFile(t *testing.T) {
 	servers, steps := docsServers(t), stepsFor(t, "recovery.md", 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	r, first := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.7", Authority: true, Args: []string{"--on-total-loss=halt"}}, 3)
+	r, first := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.7", Args: []string{"--on-total-loss=halt"}}, 3)
 	const etcdctl = `
 		cd /var/lib/etcd-appliance/tls && export ETCDCTL_CACERT=$PWD/ca.pem ETCDCTL_CERT=$PWD/root.pem ETCDCTL_KEY=$PWD/instance.key ETCDCTL_ENDPOINTS=https://127.0.0.1:2379
 		cd; etcdctl `
@@ -228,14 +228,10 @@ func TestDocs_RestoresFile(t *testing.T) {
 		before = v.ClusterIDs()[0]
 		return v
 	}
-	for _, in := range restored().InService() {
-		if err := r.Terminate(ctx, in.ID); err != nil {
-			t.Fatal(err)
-		}
-	}
+	destroy(ctx, t, r, restored().InService()...)
 	replaced, err := r.Wait(ctx, func(v *clusterview.View) error {
-		on := v.InService()
-		if len(on) < 3 || slices.ContainsFunc(on, func(i clusterview.Instance) bool { return i.ID == m.on.ID }) {
+		on := launching(v)
+		if len(on) < 3 {
 			return fmt.Errorf("%d instances run", len(on))
 		}
 		_, err := os.Stat(filepath.Join(r.Dir(), on[0].ID, "data"))
@@ -244,7 +240,7 @@ func TestDocs_RestoresFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m = openMachine(ctx, t, r, &replaced.InService()[0], servers)
+	m = openMachine(ctx, t, r, &launching(replaced)[0], servers)
 	restored()
 }
 
@@ -255,7 +251,10 @@ func TestDocs_RestoresTwice(t *testing.T) {
 	servers, steps := docsServers(t), stepsFor(t, "backups.md", 2)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	r := rigtest.Open(ctx, t, rig.Options{Daemon: stoppableDaemon(t), EtcdDir: servers, EtcdVersion: "3.7"})
+	r := rigtest.Open(ctx, t, rig.Options{
+		Daemon: stoppableDaemon(t), EtcdDir: servers, EtcdVersion: "3.7",
+		Without: rig.Without{TLS: "the page says that its commands are for a cluster without TLS"},
+	})
 	if err := r.Launch(ctx, 3); err != nil {
 		t.Fatal(err)
 	}

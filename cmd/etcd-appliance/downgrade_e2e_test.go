@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -28,7 +26,7 @@ func TestDowngrade_ReachesOlderMinorWithLoggedCommands(t *testing.T) {
 	}
 	for _, minor := range []string{"3.6", "3.5"} {
 		order := orderOf(ctx, t, r, minor)
-		shell(ctx, t, servers, order)
+		shell(ctx, t, r, order)
 		if _, err := r.Wait(ctx, func(v *clusterview.View) error { return errors.Join(v.Settled(3), v.Run(minor)) }); err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +47,7 @@ func TestDowngrade_FinishesAfterInstanceIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	order := orderOf(ctx, t, r, "3.6")
-	shell(ctx, t, servers, order)
+	shell(ctx, t, r, order)
 	victim := ""
 	if _, err := r.Wait(ctx, func(v *clusterview.View) error {
 		back := 0
@@ -67,7 +65,7 @@ func TestDowngrade_FinishesAfterInstanceIsReplaced(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Terminate(ctx, victim); err != nil {
+	if err := r.Destroy(ctx, victim); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := r.Wait(ctx, func(*clusterview.View) error {
@@ -87,18 +85,18 @@ func TestDowngrade_FinishesAfterInstanceIsReplaced(t *testing.T) {
 	endpoint := ""
 	for _, i := range r.Latest().InService() {
 		if i.Etcd.Serves {
-			endpoint = "http://" + i.Address + ":2379"
+			endpoint = i.Etcd.URL
 		}
 	}
-	shell(ctx, t, servers, "etcdctl --endpoints="+endpoint+" downgrade cancel")
+	shell(ctx, t, r, "etcdctl --endpoints="+endpoint+" downgrade cancel")
 	holds(ctx, t, r, w, "3.6", began)
 }
 
 // shell runs a command line with etcdctl in the path, like an operator.
-func shell(ctx context.Context, t *testing.T, servers, line string) {
+func shell(ctx context.Context, t *testing.T, r *rig.Rig, line string) {
 	t.Helper()
 	cmd := exec.CommandContext(ctx, "sh", "-c", line)
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(servers, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
+	cmd.Env = etcdctlEnv(ctx, t, r)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", line, err, out)
 	}

@@ -255,7 +255,7 @@ func motoMetadataMock(t *testing.T) string {
 	build := exec.Command("go", "install", "github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@"+motoMockVersion)
 	build.Env = append(os.Environ(), "GOBIN="+tools, "GOFLAGS=")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: the mock of the metadata service cannot be built: %v\n%s", err, out)
+		t.Fatalf("the mock of the metadata service cannot be built: %v\n%s", err, out)
 	}
 	return program
 }

@@ -93,9 +93,9 @@ func (h *handwork) restore() {
 	args := []string{"snapshot", "restore", h.snapshot, "--data-dir", h.data(h.member), "--name", h.member.ID}
 	var list []string
 	for _, in := range h.Latest().InService() {
-		list = append(list, in.ID+"=http://"+in.Address+":2380")
+		list = append(list, in.ID+"=https://"+in.Address+":2380")
 	}
-	h.etcdutl(append(args, "--initial-advertise-peer-urls", "http://"+h.member.Address+":2380", "--initial-cluster", strings.Join(list, ","))...)
+	h.etcdutl(append(args, "--initial-advertise-peer-urls", "https://"+h.member.Address+":2380", "--initial-cluster", strings.Join(list, ","))...)
 }
 
 // copyOther puts the data of another member in the place of the member's own.
@@ -162,12 +162,11 @@ func testHandwork(t *testing.T, do func(*handwork), times int, kills *rand.Rand)
 		if kills != nil {
 			h.kill(kills, view.InService())
 		}
-		if _, err := r.Wait(ctx, func(v *clusterview.View) error {
-			if err := v.Healthy(3); err != nil {
-				return err
-			}
-			return h.has(v, 50*(n+2))
-		}); err != nil {
+		healthy, err := r.WaitHealthy(ctx, 3)
+		if err == nil {
+			err = h.has(healthy, 50*(n+2)) // once: a write that is missing for a moment was lost for a client
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("healthy, with every write, %s later", time.Since(begin).Round(100*time.Millisecond))
@@ -219,7 +218,7 @@ func (h *handwork) stop() {
 func (h *handwork) save(view *clusterview.View) string {
 	h.t.Helper()
 	file := filepath.Join(h.t.TempDir(), "snapshot.db")
-	cmd := exec.CommandContext(h.ctx, filepath.Join(rigtest.Etcd(h.t), "bin", "etcdctl"), "--endpoints="+view.InService()[0].Etcd.URL, "snapshot", "save", file)
+	cmd := etcdctlOn(h.ctx, h.t, h.Rig, &view.InService()[0], "snapshot", "save", file)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		h.t.Fatalf("%v\n%s", err, out)
 	}

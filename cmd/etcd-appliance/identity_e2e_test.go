@@ -42,7 +42,7 @@ func testAuthority(t *testing.T, minor string) {
 	servers := rigtest.Etcd(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: minor, Authority: true, Args: []string{"--tag-interval=1s", "--renew-certificates=2s", "--certificate-port=2382"}}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: minor, Args: []string{"--tag-interval=1s", "--renew-certificates=2s", "--certificate-port=2382"}}, 3)
 	leader, ok := view.Leader()
 	if !ok {
 		t.Fatal("no leader")
@@ -247,7 +247,7 @@ func TestAuthority_ClusterSurvivesLosses(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	r, view := rigtest.Start(ctx, t, rig.Options{
-		EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Authority: true, Archive: true, Args: []string{"--archive-interval=1s", "--renew-certificates=2s"},
+		EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Args: []string{"--archive-interval=1s", "--renew-certificates=2s"},
 	}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	leader, ok := view.Leader()
@@ -264,43 +264,35 @@ func TestAuthority_ClusterSurvivesLosses(t *testing.T) {
 	c.expect(0, 50)
 
 	left := r.Latest().InService()
-	for _, in := range left[1:] {
-		if err := r.Terminate(ctx, in.ID); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.says(&left[0], "recover --yes", "")
+	destroy(ctx, t, r, left[1:]...)
+	c.recovers(func() *exec.Cmd { return c.on(&left[0], "recover", "--yes") })
 	c.expect(0, 50)
 
 	if err := r.Archived(ctx); err != nil {
 		t.Fatal(err)
 	}
 	lost := r.Latest()
-	for _, in := range lost.InService() {
-		if err := r.Terminate(ctx, in.ID); err != nil {
-			t.Fatal(err)
-		}
-	}
+	destroy(ctx, t, r, lost.InService()...)
 	c.another(lost)
 	c.expect(0, 50)
 	chosen := r.Latest().InService()[0]
 	onlyOwnKeys(ctx, t, r, chosen.Etcd.URL)
-	c.says(&chosen, "status", "Healthy.")
+	eventually(ctx, t, func() error { return c.on(&chosen, "status").Run() })
+	if err := r.Archived(ctx); err != nil {
+		t.Fatal(err)
+	}
 	c.says(&chosen, "archive verify", "the running cluster has the same data")
 	c.says(&chosen, "restore --cluster --yes", "The cluster is restored.")
 	c.expect(0, 50)
 }
 
-// says runs a command on an instance until it succeeds.
+// says runs a command on an instance once. It must succeed, and print a text.
 func (c *archivedCluster) says(in *clusterview.Instance, command, want string) {
 	c.t.Helper()
-	eventually(c.ctx, c.t, func() error {
-		out, err := c.on(in, strings.Fields(command)...).CombinedOutput()
-		if err != nil || !strings.Contains(string(out), want) {
-			return fmt.Errorf("%s: %w\n%s", command, err, out)
-		}
-		return nil
-	})
+	out, err := c.on(in, strings.Fields(command)...).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), want) {
+		c.t.Fatalf("%s: %v\n%s", command, err, out)
+	}
 }
 
 // loseKMS restarts one member and replaces another while the key is disabled.
@@ -323,12 +315,12 @@ func (c *archivedCluster) loseKMS(leader string) {
 		c.t.Fatal(err)
 	}
 	eventually(c.ctx, c.t, func() error {
-		for _, in := range c.Latest().InService() {
+		for _, in := range launching(c.Latest()) {
 			log, err := os.ReadFile(c.LogFile(in.ID))
 			if err != nil {
 				return err
 			}
-			if in.ID != leader && in.ID != others[0].ID && strings.Contains(string(log), `"report":"authority_failing"`) {
+			if strings.Contains(string(log), `"report":"authority_failing"`) {
 				return nil
 			}
 		}

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +21,7 @@ func TestMemberList_IsCorrected(t *testing.T) {
 	follower, _ := view.Follower()
 	leader, _ := view.Leader()
 	etcdctl := func(args ...string) (string, error) {
-		out, err := exec.CommandContext(ctx, filepath.Join(rigtest.Etcd(t), "bin", "etcdctl"), append([]string{"--endpoints=" + leader.Etcd.URL}, args...)...).CombinedOutput()
+		out, err := etcdctlOn(ctx, t, r, &leader, args...).CombinedOutput()
 		if err != nil {
 			return "", fmt.Errorf("etcdctl %s: %w\n%s", strings.Join(args, " "), err, out)
 		}
@@ -34,8 +32,8 @@ func TestMemberList_IsCorrected(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, change := range [][]string{
-		{"member", "add", "x", "--peer-urls=http://" + follower.Address + ":12380"},
-		{"member", "update", fmt.Sprintf("%x", follower.Etcd.MemberID), "--peer-urls=http://127.0.0.99:2380"},
+		{"member", "add", "x", "--peer-urls=https://" + follower.Address + ":12380"},
+		{"member", "update", fmt.Sprintf("%x", follower.Etcd.MemberID), "--peer-urls=https://127.0.0.99:2380"},
 	} {
 		eventually(ctx, t, func() error { // etcd refuses it until all members have been connected for 5 seconds
 			_, err := etcdctl(change...)

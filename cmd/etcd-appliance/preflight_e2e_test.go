@@ -21,7 +21,7 @@ func preflightOn(t *testing.T, r *rig.Rig, instance, to string, env ...string) (
 	disk := filepath.Join(r.Dir(), instance)
 	cmd := exec.Command(rigtest.Daemon(t), "preflight", "--to", to, "--json", "--nameserver", r.Cloud.DNS(), "--etcd-dir", r.Options().EtcdDir,
 		"--config", filepath.Join(disk, "appliance.yaml"), "--data-dir", filepath.Join(disk, "data"))
-	cmd.Env = append(append(r.Cloud.Env("operator", ""), "ETCD_APPLIANCE_HOSTED_ZONE="+r.Options().Zone), env...)
+	cmd.Env = append(append(operatorEnv(r), "ETCD_APPLIANCE_HOSTED_ZONE="+r.Options().Zone), env...)
 	out, err := cmd.Output()
 	if code = cmd.ProcessState.ExitCode(); code != 0 && code != cli.ExitFailure {
 		t.Fatalf("preflight: %v", err)
@@ -51,8 +51,8 @@ func TestPreflight_FindsRemovedFlagsAndUnreachableTargets(t *testing.T) {
 			t.Errorf("healthy cluster: %s", c)
 		}
 	}
-	if code != 0 || len(checks) != 23 {
-		t.Errorf("exit code %d, want 0; %d checks, want 23", code, len(checks))
+	if code != 0 || len(checks) != 24 {
+		t.Errorf("exit code %d, want 0; %d checks, want 24", code, len(checks))
 	}
 	checks, code = preflightOn(t, r, instance.ID, "3.8", "ETCD_APPLIANCE_ETCD_ARG=--experimental-corrupt-check-time=1h")
 	if c := checks["upgrade path"]; code != cli.ExitFailure || c.Status != preflight.Fail {
@@ -76,7 +76,10 @@ func TestPreflight_FindsRemovedFlagsAndUnreachableTargets(t *testing.T) {
 func TestPreflight_FindsV2KeysAndAuthentication(t *testing.T) {
 	t.Parallel()
 	servers := rigtest.Etcd(t)
-	_, r, _ := upgradeRigWith(t, servers, "3.5", "--etcd-arg=--enable-v2=true", "--snapshot-count=50")
+	_, r, _ := upgradeRigFrom(t, 3, rig.Options{
+		EtcdDir: servers, EtcdVersion: "3.5", Args: []string{"--etcd-arg=--enable-v2=true", "--snapshot-count=50"},
+		Without: rig.Without{TLS: "with its certificate a daemon is the user root, and authentication is no obstacle"},
+	})
 	instance := r.Latest().InService()[0]
 	for status := preflight.Warn; status == preflight.Warn; time.Sleep(50 * time.Millisecond) { // until there is a snapshot
 		checks, _ := preflightOn(t, r, instance.ID, "3.6")

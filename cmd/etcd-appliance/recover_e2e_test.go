@@ -31,23 +31,15 @@ func TestRecover_ContinuesWithTheRemainingMember(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Daemon: rigtest.Daemon(t)}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	c.put(0, 100)
 	left := view.InService()[0]
 	if out, err := c.on(&left, "recover", "--yes").CombinedOutput(); err == nil || !strings.Contains(string(out), "there is nothing to recover") {
 		t.Fatalf("a cluster with a quorum: %v\n%s", err, out)
 	}
-	for _, in := range view.InService()[1:] {
-		if err := c.Terminate(ctx, in.ID); err != nil {
-			t.Fatal(err)
-		}
-	}
-	eventually(ctx, t, func() error {
-		out, err := c.on(&left, "recover", "--yes").CombinedOutput()
-		t.Logf("%s", out)
-		return err
-	})
+	destroy(ctx, t, c.Rig, view.InService()[1:]...)
+	c.recovers(func() *exec.Cmd { return c.on(&left, "recover", "--yes") })
 	c.expect(0, 100)
 	if _, err := c.WaitDNS(ctx, 3); err != nil {
 		t.Fatal(err)
@@ -59,15 +51,11 @@ func TestRecover_FromEtcd32(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: oldServers(t, "3.2"), EtcdVersion: "3.2", Daemon: rigtest.Daemon(t), Archive: true, Authority: true}, 5)
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: oldServers(t, "3.2"), EtcdVersion: "3.2"}, 5)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	c.put(0, 100)
 	left := view.InService()[:2]
-	for _, in := range view.InService()[2:] {
-		if err := c.Terminate(ctx, in.ID); err != nil {
-			t.Fatal(err)
-		}
-	}
+	destroy(ctx, t, c.Rig, view.InService()[2:]...)
 	plans := func(in *clusterview.Instance, want string) {
 		eventually(ctx, t, func() error {
 			out, _ := c.on(in, "recover").CombinedOutput()
@@ -104,7 +92,7 @@ func TestRecover_WithAnOldClaim(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Daemon: rigtest.Daemon(t)}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	left, change := view.InService()[0], func(types.ChangeAction) {}
 	for _, answer := range []string{"", "y\n"} { // the second time, it asks
@@ -116,22 +104,19 @@ func TestRecover_WithAnOldClaim(t *testing.T) {
 		old := c.exportClaim()
 		for _, in := range healthy.InService() {
 			if in.ID != left.ID {
-				if err := c.Terminate(ctx, in.ID); err != nil {
-					t.Fatal(err)
-				}
+				destroy(ctx, t, r, in)
 			}
 		}
-		eventually(ctx, t, func() error {
+		out := c.recovers(func() *exec.Cmd {
 			change(types.ChangeActionUpsert) // the leader may have corrected it before the quorum was lost
 			cmd := c.on(&left, "recover", fmt.Sprintf("--yes=%t", answer == ""))
 			cmd.Stdin = strings.NewReader(answer)
-			out, err := cmd.CombinedOutput()
-			t.Logf("%s", out)
-			if old := strings.Contains(string(out), "put the old claim back"); err == nil && (old != (answer != "") || old != strings.Contains(string(out), "WARNING")) {
-				t.Error("it must warn of an old claim, if there is one, and of nothing else")
-			}
-			return err
+			return cmd
 		})
+		warns := strings.Contains(out, "put the old claim back")
+		if warns != (answer != "") || warns != strings.Contains(out, "WARNING") {
+			t.Error("it must warn of an old claim, if there is one, and of nothing else")
+		}
 		c.another(healthy)
 		c.expect(0, 100)
 		change = old
@@ -170,29 +155,45 @@ func TestRecover_CountsInstancesAsLostThatAreNoLongerListed(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Daemon: rigtest.Daemon(t)}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	c.put(0, 100)
 	left := view.InService()[0]
 	for _, in := range view.InService()[1:] {
-		if err := c.Terminate(ctx, in.ID); err != nil {
-			t.Fatal(err)
-		}
+		destroy(ctx, t, r, in)
 		c.Cloud.Do(func(c *awsfake.Cloud) { c.Disguise(in.ID, awsfake.Unlisted, time.Hour) })
 	}
-	eventually(ctx, t, func() error {
-		out, err := c.on(&left, "recover", "--yes").CombinedOutput()
-		t.Logf("%s", out)
-		return err
-	})
+	c.recovers(func() *exec.Cmd { return c.on(&left, "recover", "--yes") })
 	c.expect(0, 100)
 }
 
 // atDesk prepares the program as an operator runs it on his own machine.
 func (c *archivedCluster) atDesk(args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(c.ctx, rigtest.Daemon(c.t), append(args, "--group", c.Options().Group, "--hosted-zone", c.Options().Zone)...)
-	cmd.Env = append(os.Environ(), c.Cloud.Env("operator", "")...)
+	cmd.Env = operatorEnv(c.Rig)
+	if c.Options().Archive {
+		cmd.Env = append(cmd.Env, "ETCD_APPLIANCE_ARCHIVE="+archiveURL)
+	}
 	return cmd
+}
+
+// notLostYet matches the refusals of recover in the moments after instances were terminated.
+var notLostYet = regexp.MustCompile(`there is nothing to recover`)
+
+// recovers runs the command recover, and returns its output. It runs it again only while the command
+// does not see the loss yet, so that no second attempt hides a recovery that has failed.
+func (c *archivedCluster) recovers(command func() *exec.Cmd) (output string) {
+	c.t.Helper()
+	eventually(c.ctx, c.t, func() error {
+		out, err := command().CombinedOutput()
+		output = string(out)
+		c.t.Log(output)
+		if err != nil && !notLostYet.MatchString(output) {
+			c.t.Fatal(err)
+		}
+		return err
+	})
+	return output
 }
 
 // acknowledged are the keys whose writes were acknowledged, with their revisions.
@@ -227,12 +228,8 @@ var upTo = regexp.MustCompile(`up to revision (\d+)`)
 // announced returns the last revision that the new cluster would have, according to the plan that the command prints at a desk.
 func (c *archivedCluster) announced() (last int64) {
 	c.t.Helper()
-	args := []string{"recover"}
-	if c.Options().Archive {
-		args = append(args, "--archive", "s3://backups/"+c.Options().Group)
-	}
 	eventually(c.ctx, c.t, func() error {
-		out, err := c.atDesk(args...).CombinedOutput() // no answer is no
+		out, err := c.atDesk("recover").CombinedOutput() // no answer is no
 		if err != nil || !strings.Contains(string(out), "Nothing was changed.") {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
@@ -263,8 +260,13 @@ func TestRecover_WithoutOperator(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 			defer cancel()
+			var without rig.Without
+			if !o.archive {
+				without.Archive = "the remaining member alone decides what is lost"
+			}
 			r, view := rigtest.Start(ctx, t, rig.Options{
-				EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Archive: o.archive, Args: []string{"--on-quorum-loss=recover", "--recover-after=15s", "--archive-interval=1s"},
+				EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Without: without,
+				Args: []string{"--on-quorum-loss=recover", "--recover-after=15s", "--archive-interval=1s"},
 			}, o.size)
 			c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 			acked := &acknowledged{keys: map[string]int64{}}
@@ -311,11 +313,7 @@ func (c *archivedCluster) loseMajority(view *clusterview.View, reboot bool) (beg
 	}
 	begin = time.Now()
 	lost := append(followers[len(followers)-len(followers)/2:], leader)
-	for _, in := range lost {
-		if err := c.Terminate(c.ctx, in.ID); err != nil {
-			c.t.Fatal(err)
-		}
-	}
+	destroy(c.ctx, c.t, c.Rig, lost...)
 	for _, in := range lost {
 		eventually(c.ctx, c.t, func() error {
 			if pid := c.EtcdPID(in.ID); pid != 0 {
@@ -402,12 +400,10 @@ func TestRecover_LostMajorityJoinsTheNewCluster(t *testing.T) {
 		return nil
 	})
 	late := c.asked("recover")
-	eventually(ctx, t, func() error {
+	c.recovers(func() *exec.Cmd {
 		cmd := c.atDesk("recover")
 		cmd.Stdin = strings.NewReader("y\n")
-		out, err := cmd.CombinedOutput()
-		t.Logf("%s", out)
-		return err
+		return cmd
 	})
 	if out, err := late("y"); err == nil || !strings.Contains(out, "nothing was done") {
 		t.Errorf("carries out a plan that is out of date: %v\n%s", err, out)

@@ -44,7 +44,8 @@ func TestUpgrade_FinishesByInstanceRefresh(t *testing.T) {
 			t.Parallel()
 			completed := &completions{}
 			ctx, r, w := upgradeRigFrom(t, tt.size, rig.Options{
-				EtcdDir: servers, EtcdVersion: "3.6", Hooks: true, Cloud: awsfake.Options{Log: completed.heard},
+				EtcdDir: servers, EtcdVersion: "3.6", Cloud: awsfake.Options{Log: completed.heard},
+				HookTimeout: 30 * time.Second, // the shortest that AWS permits, so that a missing heartbeat is noticed
 			})
 			old := r.Latest().InService()
 			if err := r.Configure("3.7"); err != nil {
@@ -125,13 +126,14 @@ func (c *completions) count() map[string]int {
 // monitorVersions).
 func clusterIs(ctx context.Context, t *testing.T, r *rig.Rig, minor string) {
 	t.Helper()
-	url := "http://" + r.Latest().InService()[0].Address + ":2379/version"
+	url := r.Latest().InService()[0].Etcd.URL + "/version"
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: r.Options().TLS, DisableKeepAlives: true}}
 	motoUntil(t, 15*time.Second, "the cluster version is "+minor, func() error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
 			return err
 		}
-		response, err := http.DefaultClient.Do(request)
+		response, err := client.Do(request)
 		if err != nil {
 			return err
 		}

@@ -21,7 +21,10 @@ func TestRegions_FormOneClusterAndAuthorizeIngress(t *testing.T) {
 	servers := rigtest.Etcd(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	r := rigtest.Open(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.6", OtherRegion: "eu-west-1", Args: []string{"--tag-interval=1s"}})
+	r := rigtest.Open(ctx, t, rig.Options{
+		EtcdDir: servers, EtcdVersion: "3.6", OtherRegion: "eu-west-1", Args: []string{"--tag-interval=1s"},
+		Without: rig.Without{TLS: "the template cannot encrypt a cluster in several regions"},
+	})
 	if err := errors.Join(r.Launch(ctx, 2), r.LaunchOtherRegion(ctx, 1)); err != nil {
 		t.Fatal(err)
 	}

@@ -21,12 +21,15 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
+// archiveURL is where the daemons of a rig archive their cluster.
+const archiveURL = "s3://backups/releaseetcd"
+
 // archivedCluster is a cluster of three whose daemons archive it.
 type archivedCluster struct {
 	*rig.Rig
 	t        *testing.T
 	ctx      context.Context
-	endpoint string // of S3; empty: the cluster is not archived
+	endpoint string // of S3; empty: that of the local cloud
 }
 
 // startArchived starts a cluster whose daemons archive it to a moto server, which accepts the credentials of the local cloud.
@@ -39,7 +42,7 @@ func startArchived(ctx context.Context, t *testing.T) (*archivedCluster, *cluste
 	if err := os.WriteFile(daemon, []byte(script), 0o700); err != nil { //nolint:gosec // the file is executed
 		t.Fatal(err)
 	}
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.7", Daemon: daemon, Args: []string{"--archive=s3://backups/prod", "--archive-interval=1s"}}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.7", Daemon: daemon, Args: []string{"--archive-interval=1s"}}, 3)
 	return &archivedCluster{r, t, ctx, endpoint}, view
 }
 
@@ -109,17 +112,14 @@ func (c *archivedCluster) keys(in *clusterview.Instance) []string {
 // on prepares the program as an operator runs it on an instance.
 func (c *archivedCluster) on(in *clusterview.Instance, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(c.ctx, rigtest.Daemon(c.t), args...)
-	cmd.Env = append(os.Environ(), c.Cloud.Env("operator", "")...)
+	cmd.Env = operatorEnv(c.Rig)
 	cmd.Env = append(cmd.Env, "ETCD_APPLIANCE_STATUS_ADDRESS="+in.Address+":"+rig.StatusPort,
 		"ETCD_APPLIANCE_HOSTED_ZONE="+c.Options().Zone, "ETCD_APPLIANCE_ETCD_DIR="+c.Options().EtcdDir, "ETCD_APPLIANCE_DATA_DIR="+filepath.Join(c.Dir(), in.ID, "data"))
 	if c.endpoint != "" {
-		cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL_S3="+c.endpoint, "ETCD_APPLIANCE_ARCHIVE=s3://backups/prod")
+		cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL_S3="+c.endpoint)
 	}
 	if c.Options().Archive {
-		cmd.Env = append(cmd.Env, "ETCD_APPLIANCE_ARCHIVE=s3://backups/"+c.Options().Group)
-	}
-	if c.Options().Authority {
-		cmd.Env = append(cmd.Env, "ETCD_APPLIANCE_AUTHORITY_KEY="+rig.AuthorityKey)
+		cmd.Env = append(cmd.Env, "ETCD_APPLIANCE_ARCHIVE="+archiveURL)
 	}
 	return cmd
 }
@@ -139,11 +139,7 @@ func TestRestore_AfterTotalLoss(t *testing.T) {
 		}
 		claim := c.exportClaim()
 		begin := time.Now()
-		for _, in := range lost.InService() {
-			if err := c.Terminate(ctx, in.ID); err != nil {
-				t.Fatal(err)
-			}
-		}
+		destroy(ctx, t, c.Rig, lost.InService()...)
 		putBack(types.ChangeActionUpsert)
 		putBack = claim
 		c.another(lost)
@@ -167,14 +163,10 @@ func TestRestore_AfterTotalLossWithoutClaim(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.exportClaim()(types.ChangeActionDelete)
-	for _, in := range lost.InService() {
-		if err := c.Terminate(ctx, in.ID); err != nil {
-			t.Fatal(err)
-		}
-	}
+	destroy(ctx, t, c.Rig, lost.InService()...)
 	var next clusterview.Instance
 	eventually(ctx, t, func() error {
-		for _, in := range c.Look(ctx).InService() {
+		for _, in := range launching(c.Look(ctx)) {
 			out, _ := c.on(&in, "status").CombinedOutput() // the exit code says that it is unhealthy
 			if strings.Contains(string(out), "run etcd-appliance restore --cluster") {
 				t.Logf("%s", out)
@@ -201,7 +193,7 @@ func TestRestore_ReplacesRunningCluster(t *testing.T) {
 	c.archived() // so that the archive has all later revisions
 	c.put(1, 100)
 	chosen := view.InService()[1]
-	out, err := exec.CommandContext(ctx, filepath.Join(c.Options().EtcdDir, "bin", "etcdctl"), "--endpoints", chosen.Etcd.URL, "del", "--prefix", "key/", "-w", "json").Output()
+	out, err := etcdctlOn(ctx, t, c.Rig, &chosen, "del", "--prefix", "key/", "-w", "json").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +210,7 @@ func TestRestore_ReplacesRunningCluster(t *testing.T) {
 		}
 	}
 
-	cmd := c.on(&chosen, "restore", "--cluster", fmt.Sprintf("--revision=%d", revision-1), "s3://backups/prod/")
+	cmd := c.on(&chosen, "restore", "--cluster", fmt.Sprintf("--revision=%d", revision-1), archiveURL+"/")
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -28,7 +28,7 @@ func rollCommand(ctx context.Context, t *testing.T, r *rig.Rig, args ...string) 
 	}
 	args = append([]string{"roll", "--group", o.Group, "--hosted-zone", o.Zone, "--nameserver", r.Cloud.DNS(), "--yes"}, args...)
 	cmd := exec.CommandContext(ctx, rigtest.Daemon(t), args...)
-	cmd.Env = append(os.Environ(), "AWS_ENDPOINT_URL="+r.Cloud.URL(), "AWS_REGION=eu-central-1", "AWS_ACCESS_KEY_ID=operator", "AWS_SECRET_ACCESS_KEY=loopback-only", "AWS_EC2_METADATA_DISABLED=true")
+	cmd.Env = operatorEnv(r)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
@@ -137,7 +137,7 @@ func TestCommands_UsePortsFromSettingsOfDaemon(t *testing.T) {
 	settings := filepath.Join(t.TempDir(), "environment")
 	text := "ETCD_APPLIANCE_CLIENT_PORT=4001\nETCD_APPLIANCE_PEER_PORT=7001\nETCD_APPLIANCE_ETCD_VERSION=3.6\n" +
 		"ETCD_APPLIANCE_ETCD_DIR=" + r.Options().EtcdDir + "\nETCD_APPLIANCE_DATA_DIR=" + filepath.Join(r.Dir(), instance.ID, "data") +
-		"\nETCD_APPLIANCE_STATUS_ADDRESS=" + rig.StatusAddress(&instance) + "\n"
+		"\nETCD_APPLIANCE_STATUS_ADDRESS=" + rig.StatusAddress(&instance) + "\nETCD_APPLIANCE_AUTHORITY_KEY=" + rig.AuthorityKey + "\n"
 	if err := os.WriteFile(settings, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

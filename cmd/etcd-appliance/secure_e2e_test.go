@@ -36,7 +36,10 @@ func TestSecure_OtherVersions(t *testing.T) {
 
 func testSecure(t *testing.T, minor string, n int) {
 	t.Helper()
-	ctx, r, w := upgradeRigOf(t, n, rigtest.Etcd(t), minor, "--tag-interval=1s")
+	ctx, r, w := upgradeRigFrom(t, n, rig.Options{
+		EtcdDir: rigtest.Etcd(t), EtcdVersion: minor, Args: []string{"--tag-interval=1s"},
+		Without: rig.Without{TLS: "the command secure turns it on"},
+	})
 	if err := r.CreateAuthority(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +83,8 @@ func TestUpdate_InstancesWithKeyJoinClusterWithoutTLS(t *testing.T) {
 	var updated atomic.Bool
 	var launched sync.Map // the flags of each instance, which it keeps
 	ctx, r, w := upgradeRigFrom(t, 3, rig.Options{
-		EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Hooks: true, Args: []string{"--tag-interval=1s"},
+		EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Args: []string{"--tag-interval=1s"},
+		Without: rig.Without{TLS: "the cluster is older than the key"},
 		Prepare: func(i localcloud.Instance, _ string) ([]string, error) {
 			var flags []string
 			if updated.Load() {

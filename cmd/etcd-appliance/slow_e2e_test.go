@@ -33,7 +33,7 @@ func slowDisk(t *testing.T, pid int) {
 	t.Cleanup(func() { _ = cmd.Process.Kill() })
 	select {
 	case err := <-ended:
-		t.Skipf("SKIPPED: strace has no permission to trace, so a slow disk is NOT TESTED: %v", err)
+		t.Fatalf("strace has exited, for example because only root may trace: %v", err)
 	case <-time.After(time.Second):
 	}
 }
@@ -52,7 +52,7 @@ func TestSlowDisk_LeaderMovesAway(t *testing.T) {
 	fast := c.median(20)
 	slowDisk(t, r.EtcdPID(old.ID))
 	begun, slow := time.Now(), c.median(20)
-	out, err := exec.CommandContext(ctx, rigtest.Daemon(t), "slow", "--for", "3s", "--endpoints", old.Etcd.URL).CombinedOutput()
+	out, err := c.on(&old, "slow", "--for", "3s", "--endpoints", old.Etcd.URL).CombinedOutput()
 	if first, _, _ := strings.Cut(string(out), "\n   "); err != nil || !strings.Contains(first, "1. A write to the disk of "+old.ID+" (the leader)") {
 		t.Errorf("%v\n%s", err, out)
 	}

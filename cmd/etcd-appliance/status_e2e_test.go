@@ -158,7 +158,7 @@ func surveyIs(ctx context.Context, i *clusterview.Instance, code int, view *clus
 			role = status.Leader
 		}
 		want := status.Member{Here: seen.ID == i.ID}
-		want.ID, want.Instance, want.Address, want.ClientURL = fmt.Sprintf("%x", seen.Etcd.MemberID), seen.ID, seen.Address, "http://"+seen.Address+":2379"
+		want.ID, want.Instance, want.Address, want.ClientURL = fmt.Sprintf("%x", seen.Etcd.MemberID), seen.ID, seen.Address, seen.Etcd.URL
 		want.Zone, want.Role, want.Health, want.Version = seen.Zone, role, status.Fact{Is: states.Yes}, seen.Etcd.Version
 		m.Applied, m.Lag, m.Speed = 0, nil, nil // they change all the time
 		if !ok || m != want {

@@ -93,6 +93,8 @@ func newSecured(t *testing.T) *secured {
 	return &secured{ca: ca, dir: t.TempDir()}
 }
 
+var ownCertificates = rig.Without{TLS: "the certificates are files of the operator, not from a CA key"}
+
 // securedRig returns a cluster of n members with mutual TLS on all ports, and the TLS configuration of an operator.
 func securedRig(t *testing.T, s *secured, n int, minor string) (context.Context, *rig.Rig, *tls.Config) {
 	t.Helper()
@@ -100,7 +102,10 @@ func securedRig(t *testing.T, s *secured, n int, minor string) (context.Context,
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	operator := s.client(t)
-	r, _ := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: minor, Args: []string{"--tag-interval=1s"}, Prepare: s.prepare, TLS: operator}, n)
+	r, _ := rigtest.Start(ctx, t, rig.Options{
+		EtcdDir: servers, EtcdVersion: minor, Args: []string{"--tag-interval=1s"}, Prepare: s.prepare, TLS: operator,
+		Without: ownCertificates,
+	}, n)
 	return ctx, r, operator
 }
 
@@ -304,8 +309,8 @@ func TestTLS_IsEnabledForClientsByRollingRestart(t *testing.T) {
 	s := newSecured(t)
 	operator := s.client(t)
 	var secure atomic.Bool
-	r, err := rig.Start(ctx, rig.Options{
-		Daemon: rigtest.Daemon(t), EtcdDir: servers, EtcdVersion: "3.7", Dir: t.TempDir(), Warn: func(err error) { t.Error(err) },
+	r := rigtest.Open(ctx, t, rig.Options{
+		EtcdDir: servers, EtcdVersion: "3.7", Without: ownCertificates,
 		Prepare: func(i localcloud.Instance, disk string) ([]string, error) {
 			args, err := s.prepare(i, disk)
 			if !secure.Load() {
@@ -314,14 +319,6 @@ func TestTLS_IsEnabledForClientsByRollingRestart(t *testing.T) {
 			return args[:slices.Index(args, "--peer-cert-file")], err
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := r.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
 	if err := r.Launch(ctx, 3); err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func upgradeRigWith(t *testing.T, servers, minor string, args ...string) (contex
 // upgradeRigOf is upgradeRigWith with n instances.
 func upgradeRigOf(t *testing.T, n int, servers, minor string, args ...string) (context.Context, *rig.Rig, *applications) {
 	t.Helper()
-	return upgradeRigFrom(t, n, rig.Options{EtcdDir: servers, EtcdVersion: minor, Args: args})
+	return upgradeRigFrom(t, n, rig.Options{EtcdDir: servers, EtcdVersion: minor, Args: args, Without: partsFor(minor)})
 }
 
 // upgradeRigFrom is upgradeRigOf with any options.
@@ -123,9 +123,9 @@ func holds(ctx context.Context, t *testing.T, r *rig.Rig, w *applications, minor
 		}
 	}
 	w.historyHolds(t)
-	for out := ""; !r.Options().Authority && !strings.Contains(out, "The upgrade lock is free"); time.Sleep(50 * time.Millisecond) { // rekey waits for that itself
+	for out := ""; !strings.Contains(out, "The upgrade lock is free"); time.Sleep(50 * time.Millisecond) {
 		var err error
-		switch out, err = unlock(v, rigtest.Daemon(t), "n"); {
+		switch out, err = unlock(t, r, v, "n"); {
 		case ctx.Err() != nil:
 			t.Fatal(out, err)
 		case err != nil && minor >= "3.5": // an older server can lose a quorum read when the leader changes, and repeats it only after 7 s
@@ -136,8 +136,9 @@ func holds(ctx context.Context, t *testing.T, r *rig.Rig, w *applications, minor
 }
 
 // unlock runs the command unlock with an answer to its prompts, and returns the output.
-func unlock(v *clusterview.View, daemon, answer string) (string, error) {
-	cmd := exec.Command(daemon, "unlock", "--endpoints", "http://"+v.InService()[0].Address+":2379")
+func unlock(t *testing.T, r *rig.Rig, v *clusterview.View, answer string) (string, error) {
+	cmd := exec.Command(rigtest.Daemon(t), "unlock", "--endpoints", v.InService()[0].Etcd.URL)
+	cmd.Env = operatorEnv(r)
 	cmd.Stdin = strings.NewReader(answer + "\n")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -352,7 +353,7 @@ func TestUpgrade_RollsBackAndHaltsIfNewServerCrashes(t *testing.T) {
 	if err := errors.Join(os.Remove(broken), os.Symlink(filepath.Join(servers, "3.7", "etcd"), broken)); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := unlock(v, rigtest.Daemon(t), "y"); err != nil || !strings.Contains(out, "The upgrade failed on i-") || !strings.Contains(out, "panic: of course") {
+	if out, err := unlock(t, r, v, "y"); err != nil || !strings.Contains(out, "The upgrade failed on i-") || !strings.Contains(out, "panic: of course") {
 		t.Error(out)
 	}
 	holds(ctx, t, r, w, "3.7", began)
@@ -372,21 +373,18 @@ func neverHalted(t *testing.T, r *rig.Rig) {
 // like the clusters of our templates. 3.2 is the first version that can be encrypted.
 func TestUpgrade_FinishesThroughEveryMinor(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		from, to string
-		o        rig.Options
-	}{{"2.3", "3.3", rig.Options{}}, {"3.2", "3.7", rig.Options{Authority: true, Archive: true}}} {
+	for _, c := range []struct{ from, to string }{{"2.3", "3.3"}, {"3.2", "3.7"}} {
 		t.Run(c.from, func(t *testing.T) {
 			t.Parallel()
-			c.o.EtcdDir, c.o.EtcdVersion = oldServers(t, "2.3", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7"), c.from
-			ctx, r, w := upgradeRigFrom(t, 3, c.o)
+			servers := oldServers(t, "2.3", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7")
+			ctx, r, w := upgradeRig(t, servers, c.from)
 			began := time.Now()
 			if err := r.Want(c.to); err != nil {
 				t.Fatal(err)
 			}
 			holds(ctx, t, r, w, c.to, began)
 			neverHalted(t, r)
-			if c.o.Archive {
+			if r.Options().Archive {
 				if err := r.Archived(ctx); err != nil {
 					t.Error(err)
 				}

@@ -12,12 +12,10 @@ import (
 	"testing"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
+	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -93,7 +91,7 @@ func await(ctx context.Context, t *testing.T, r *rig.Rig, when moment) (holder s
 	for _, i := range r.Latest().InService() {
 		old[i.ID] = r.EtcdPID(i.ID)
 	}
-	etcd := etcdv3.New(etcdv3.Config{})
+	etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(r.Options().TLS)})
 	defer etcd.Close()
 	for holder == "" {
 		if lock, err := upgradeLock(ctx, etcd, r.Latest()); err == nil {
@@ -115,11 +113,7 @@ func await(ctx context.Context, t *testing.T, r *rig.Rig, when moment) (holder s
 }
 
 func upgradeLock(ctx context.Context, etcd *etcdv3.Etcd, v *clusterview.View) (lock states.UpgradeLock, err error) {
-	var endpoints []string
-	for _, i := range v.InService() {
-		endpoints = append(endpoints, "http://"+i.Address+":2379")
-	}
-	keys, err := etcd.Keys(ctx, endpoints, effects.UpgradeLockKey)
+	keys, err := etcd.Keys(ctx, urlsOf(v), effects.UpgradeLockKey)
 	for _, key := range keys {
 		if key.Key == effects.UpgradeLockKey {
 			lock = effects.ParseUpgrade(key)
@@ -139,7 +133,7 @@ func killEtcdOf(ctx context.Context, r *rig.Rig, instance string) error {
 }
 
 func terminateIt(ctx context.Context, r *rig.Rig, instance string) error {
-	return r.Terminate(ctx, instance)
+	return r.Destroy(ctx, instance)
 }
 
 func killAnother(ctx context.Context, r *rig.Rig, holder string) error {
@@ -165,7 +159,7 @@ func pauseDaemon(ctx context.Context, r *rig.Rig, holder string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, syscall.Kill(pid, syscall.SIGCONT)) }()
-	etcd := etcdv3.New(etcdv3.Config{})
+	etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(r.Options().TLS)})
 	defer etcd.Close()
 	for begun := time.Now(); time.Since(begun) < pausedFor && ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		v := r.Latest()
@@ -253,11 +247,7 @@ func TestUpgrade_FinishesOnOldCluster(t *testing.T) {
 	t.Parallel()
 	const writes, snapshots = 5000, "--snapshot-count=1000"
 	ctx, r, w := upgradeRigWith(t, rigtest.Etcd(t), "3.5", snapshots)
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + r.Latest().InService()[0].Address + ":2379"}, Logger: zap.NewNop()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := clientOf(t, r, r.Latest().InService()[0].Etcd.URL)
 	var left atomic.Int64
 	left.Store(writes)
 	failed := make(chan error)
@@ -273,6 +263,7 @@ func TestUpgrade_FinishesOnOldCluster(t *testing.T) {
 			failed <- nil
 		}()
 	}
+	var err error
 	for range writers {
 		err = errors.Join(err, <-failed)
 	}

@@ -63,7 +63,7 @@ func mockProgram(t *testing.T) string {
 	build := exec.Command("go", "install", "github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@"+mockVersion)
 	build.Env = append(os.Environ(), "GOBIN="+tools, "GOFLAGS=")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: no metadata mock, so the fake is NOT CHECKED against it: %v\n%s", err, out)
+		t.Fatalf("the mock of the metadata service cannot be built: %v\n%s", err, out)
 	}
 	return program
 }

@@ -32,6 +32,10 @@ func (r *Rig) Destroy(ctx context.Context, instances ...string) error {
 	if len(instances) == 0 {
 		return nil
 	}
+	// The cloud kills one instance at a time. The others must not repair the cluster meanwhile.
+	for _, id := range instances {
+		_ = r.Freeze(id) // an instance may have no process
+	}
 	_, err := ec2.NewFromConfig(r.awsOf(instances[0])).TerminateInstances(ctx, &ec2.TerminateInstancesInput{
 		InstanceIds: instances,
 	})

@@ -28,15 +28,7 @@ func TestRig(t *testing.T) {
 	servers := rigtest.Etcd(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	r, err := rig.Start(ctx, rig.Options{Daemon: rigtest.Daemon(t), EtcdDir: servers, EtcdVersion: "3.7", Dir: t.TempDir(), Warn: func(err error) { t.Error(err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := r.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	r := rigtest.Open(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.7"})
 	if err := r.Launch(ctx, 3); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +38,7 @@ func TestRig(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Run("etcdctl --discovery-srv", func(t *testing.T) { discoverySRVFinds(t, r, servers, v) })
-	t.Run("lost writes", func(t *testing.T) { lostWritesAreNoticed(ctx, t, w, v) })
+	t.Run("lost writes", func(t *testing.T) { lostWritesAreNoticed(ctx, t, r, w, v) })
 	t.Run("stale reads", func(t *testing.T) { staleReadsAreNoticed(ctx, t, r, v) })
 	t.Run("wrong DNS", func(t *testing.T) { wrongDNSIsNoticed(ctx, t, r) })
 	t.Run("a daemon that is killed", func(t *testing.T) { killedDaemonIsReplaced(ctx, t, r, v.InService()[0].ID) })
@@ -73,7 +65,12 @@ func discoverySRVFinds(t *testing.T, r *rig.Rig, servers string, v *clusterview.
 	if out, err := private("true").CombinedOutput(); err != nil {
 		t.Skipf("SKIPPED: no mount namespace of our own is permitted here: %v: %s", err, out)
 	}
-	out, err := private("exec " + filepath.Join(servers, "bin", "etcdctl") + " --discovery-srv " + r.Name() + " member list -w json").Output()
+	ca, cert, key, err := r.WriteClientFiles(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := private(fmt.Sprintf("exec %s --cacert %s --cert %s --key %s --discovery-srv %s member list -w json",
+		filepath.Join(servers, "bin", "etcdctl"), ca, cert, key, r.Name())).Output()
 	if err != nil {
 		t.Fatalf("etcdctl: %v", err)
 	}
@@ -90,18 +87,27 @@ func discoverySRVFinds(t *testing.T, r *rig.Rig, servers string, v *clusterview.
 	}
 }
 
+// connect returns a client of the first member.
+func connect(t *testing.T, r *rig.Rig, v *clusterview.View) *clientv3.Client {
+	t.Helper()
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{v.InService()[0].Etcd.URL}, TLS: r.Options().TLS, Logger: zap.NewNop(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
 // lostWritesAreNoticed takes away and changes what a writer has written.
-func lostWritesAreNoticed(ctx context.Context, t *testing.T, w *rig.Writer, v *clusterview.View) {
+func lostWritesAreNoticed(ctx context.Context, t *testing.T, r *rig.Rig, w *rig.Writer, v *clusterview.View) {
 	for w.Progress().Acked < 1200 && ctx.Err() == nil { // more than are read at once
 		time.Sleep(10 * time.Millisecond)
 	}
 	w.Stop()
 	address := v.InService()[0].Address
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + address + ":2379"}, Logger: zap.NewNop()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := connect(t, r, v)
 	last := fmt.Sprintf("rig/%08d", w.Progress().Acked-1)
 	for _, key := range []string{"rig/00000000", "rig/00001000", last} {
 		if err := w.Verify(ctx, address); err != nil {
@@ -131,11 +137,7 @@ func lostWritesAreNoticed(ctx context.Context, t *testing.T, w *rig.Writer, v *c
 
 // staleReadsAreNoticed has clients whose history is in order, and others behind whose backs the first value comes back.
 func staleReadsAreNoticed(ctx context.Context, t *testing.T, r *rig.Rig, v *clusterview.View) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + v.InService()[0].Address + ":2379"}, Logger: zap.NewNop()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := connect(t, r, v)
 	for _, tampered := range []bool{false, true} {
 		prefix := fmt.Sprintf("history/%t/", tampered)
 		clients := history.Record(r, prefix)

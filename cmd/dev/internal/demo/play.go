@@ -77,7 +77,7 @@ func repairs(n int) []act {
 		{title: "terminate a follower: the group replaces it", size: n, trigger: func(ctx context.Context, p *play) error {
 			i, err := pick("follower", (*clusterview.View).Follower, p)
 			if err == nil {
-				err = p.rig.Terminate(ctx, i.ID)
+				err = p.rig.Destroy(ctx, i.ID) // without notice, unlike the leader below
 			}
 			return err
 		}},

@@ -102,7 +102,8 @@ func checkout(t *testing.T) string {
 	}
 }
 
-// Start starts a rig with n instances that run the built daemon, and waits until DNS lists all of them.
+// Start starts a rig like [Open], with n instances that run the built daemon, and waits until DNS
+// lists all of them.
 func Start(ctx context.Context, t *testing.T, o rig.Options, n int) (*rig.Rig, *clusterview.View) {
 	t.Helper()
 	r := Open(ctx, t, o)
@@ -116,7 +117,8 @@ func Start(ctx context.Context, t *testing.T, o rig.Options, n int) (*rig.Rig, *
 	return r, view
 }
 
-// Open starts a rig without a group. It ends with the test.
+// Open starts a rig without a group. It ends with the test. It is the default stack, except for the
+// parts that [rig.Options.Without] names.
 func Open(ctx context.Context, t *testing.T, o rig.Options) *rig.Rig {
 	t.Helper()
 	if o.Daemon == "" {
@@ -125,7 +127,7 @@ func Open(ctx context.Context, t *testing.T, o rig.Options) *rig.Rig {
 	o.Dir, o.Warn = t.TempDir(), func(err error) { t.Error(err) }
 	// Before most upgrades a member writes until etcd takes a snapshot. The default is 5000 entries, which takes longer than the upgrade.
 	o.Args = append([]string{"--snapshot-count=500"}, o.Args...)
-	r, err := rig.Start(ctx, o)
+	r, err := rig.Start(ctx, o.DefaultStack())
 	if err != nil {
 		t.Fatal(err)
 	}
