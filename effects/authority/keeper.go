@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -45,6 +46,9 @@ type Instance struct {
 	ID, Cluster string
 	Addresses   []net.IP // from which members connect, and to which members and clients do
 	Names       []string // by which clients may find it
+	// Incomplete is why a name is missing. Members connect by address, so the certificates are
+	// issued without it, and again as soon as it is known.
+	Incomplete error
 }
 
 // ErrOther means that the instance trusts another authority than that of the key.
@@ -76,6 +80,10 @@ func (k *Keeper) Renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return k.renew(ctx, &who)
+}
+
+func (k *Keeper) renew(ctx context.Context, who *Instance) error {
 	key, err := Open(ctx, k.KMS, strings.Fields(k.Key)[0])
 	if err != nil {
 		return err
@@ -89,7 +97,7 @@ func (k *Keeper) Renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, one := range k.wanted(&who) {
+	for _, one := range k.wanted(who) {
 		ca, err := k.trusted(ctx, key, who.Cluster, &one)
 		if err != nil {
 			return err
@@ -294,28 +302,25 @@ func (k *Keeper) due() time.Duration {
 
 // fits reports whether the certificates have all addresses and names of the instance: it may have got another public address, or its disk from
 // another instance.
-func (k *Keeper) fits(ctx context.Context) (bool, error) {
+func (k *Keeper) fits(who *Instance) bool {
 	list, err := k.certificates()
 	if err != nil {
-		return false, nil //nolint:nilerr // they are renewed in any case
+		return false
 	}
-	who, err := k.Who(ctx)
-	if err != nil {
-		return false, err
-	}
-	for i, one := range k.wanted(&who) {
+	for i, one := range k.wanted(who) {
 		lacksAddress := slices.ContainsFunc(one.leaf.Addresses, func(a net.IP) bool { return !slices.ContainsFunc(list[i].IPAddresses, a.Equal) })
 		lacksName := slices.ContainsFunc(one.leaf.Names, func(n string) bool { return !slices.Contains(list[i].DNSNames, n) })
 		if lacksAddress || lacksName {
-			return false, nil
+			return false
 		}
 	}
-	return true, nil
+	return true
 }
 
 const (
 	attempt = 30 * time.Second // for all requests of one renewal
 	slowest = time.Minute      // the longest pause between two attempts
+	urgent  = 5 * time.Second  // the same while the certificates are invalid, or lack a name
 )
 
 // Run renews the certificates until ctx ends. It calls tell after each attempt.
@@ -324,14 +329,17 @@ func (k *Keeper) Run(ctx context.Context, tell func(error)) {
 	for {
 		wait := k.due()
 		if !checked || wait == 0 {
-			err := k.refresh(ctx, wait == 0)
+			incomplete, err := k.refresh(ctx, wait == 0)
 			if ctx.Err() != nil {
 				return
 			}
-			tell(err)
-			if err == nil {
-				checked, pause, wait = true, time.Second, max(k.due(), time.Second)
-			} else {
+			tell(cmp.Or(err, incomplete))
+			switch checked = err == nil && incomplete == nil; {
+			case checked:
+				pause, wait = time.Second, max(k.due(), time.Second)
+			case incomplete != nil || k.Valid() != nil:
+				wait, pause = min(pause, urgent), min(2*pause, urgent)
+			default:
 				wait, pause = pause, min(2*pause, slowest)
 			}
 		}
@@ -343,14 +351,14 @@ func (k *Keeper) Run(ctx context.Context, tell func(error)) {
 	}
 }
 
-// refresh renews the certificates if that is due, or if they do not fit the instance.
-func (k *Keeper) refresh(ctx context.Context, due bool) error {
+// refresh renews the certificates if that is due, or if they do not fit the instance. It also
+// returns [Instance.Incomplete].
+func (k *Keeper) refresh(ctx context.Context, due bool) (incomplete, err error) {
 	ctx, cancel := context.WithTimeout(ctx, attempt)
 	defer cancel()
-	if !due {
-		if fits, err := k.fits(ctx); err != nil || fits {
-			return err
-		}
+	who, err := k.Who(ctx)
+	if err == nil && (due || !k.fits(&who)) {
+		err = k.renew(ctx, &who)
 	}
-	return k.Renew(ctx)
+	return who.Incomplete, err
 }

@@ -36,7 +36,9 @@ func (s *Server) Handler() http.Handler {
 			return
 		}
 		w.Header().Set("x-amzn-RequestId", requestID())
-		services[found[3]](found[1], found[2]).ServeHTTP(w, r)
+		if !s.failInOutage(w, r, found[1], found[3]) {
+			services[found[3]](found[1], found[2]).ServeHTTP(w, r)
+		}
 	})
 }
 

@@ -83,6 +83,7 @@ type Server struct {
 
 	metadata metadataServices
 	kms      keyManagement
+	outages  sync.Map // Outage by service
 }
 
 // New starts a local cloud. It accepts connections when New returns.

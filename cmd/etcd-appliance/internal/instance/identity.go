@@ -2,26 +2,21 @@ package instance
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"sync"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
-	"github.com/aws/smithy-go"
-	"github.com/rs/zerolog"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
-	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
-	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // identity is what the certificates of this instance depend on.
@@ -77,11 +72,37 @@ func (i *identity) who(ctx context.Context) (who authority.Instance, err error) 
 			who.Names = append(who.Names, *name)
 		}
 	}
-	zone, err := effects.ZoneName(ctx, i.aws, i.config.HostedZone)
-	if zone != "" {
-		who.Names = append(who.Names, who.Cluster+"."+zone)
+	name, err := i.dnsName(ctx, who.Cluster)
+	if err != nil {
+		who.Incomplete = fmt.Errorf("the server certificate lacks the DNS name of the cluster: %w", err)
+	} else if name != "" {
+		who.Names = append(who.Names, name)
 	}
-	return who, err
+	return who, nil
+}
+
+// zoneTimeout bounds the request to Route53, so that one that hangs leaves time to sign.
+const zoneTimeout = 3 * time.Second
+
+// dnsName returns the name of the cluster in its hosted zone; empty if it has none. If Route53 does
+// not tell the name for the ID of the zone, the name in the current certificate stays.
+func (i *identity) dnsName(ctx context.Context, cluster string) (string, error) {
+	if i.config.HostedZone == "" {
+		return "", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, zoneTimeout)
+	defer cancel()
+	zone, err := effects.ZoneName(ctx, i.aws, i.config.HostedZone)
+	if err == nil {
+		return cluster + "." + zone, nil
+	}
+	if current, unreadable := authority.Read(i.config.TLS.Clients.Cert); unreadable == nil {
+		ofCluster := func(name string) bool { return strings.HasPrefix(name, cluster+".") }
+		if at := slices.IndexFunc(current.DNSNames, ofCluster); at >= 0 {
+			return current.DNSNames[at], nil
+		}
+	}
+	return "", err
 }
 
 // cluster returns the name of the cluster, by default that of the group.
@@ -100,80 +121,4 @@ func (i *identity) cluster(instance *types.Instance) (string, error) {
 			aws.ToString(instance.InstanceId))
 	}
 	return config.ClusterNameOf(group)
-}
-
-// useCertificates prepares the data directory for the configured kind of certificates. With an
-// authority key it starts to keep those of this instance valid until ctx ends. A new member waits
-// for them: it must neither form nor join a cluster without. A member with data does not: its
-// certificates may still be valid, and its etcd starts as soon as they are there.
-func useCertificates(ctx, asked context.Context, c *config.Config, dir *datadir.Dir, keeper *authority.Keeper, log zerolog.Logger) error {
-	if !c.HasAuthority() {
-		switch err := dir.UseTLS(c.TLS.Peers.Cert != ""); {
-		case errors.Is(err, datadir.ErrOtherAuthority):
-			return cli.WithHint(err, "add --authority-key to the configuration of this instance again")
-		case err != nil:
-			return cli.WithHint(err, "configure the peer certificates as when the member was created; docs/security.md explains how to enable TLS")
-		}
-		return nil
-	}
-	if err := dir.UseAuthority(); err != nil {
-		return cli.WithHint(err, "remove --authority-key from the configuration of this instance: a cluster with certificate files keeps them")
-	}
-	if c.DryRun {
-		return nil
-	}
-	tell := tellRenewal(log)
-	waits := dir.Inspect().State == states.DiskEmpty && keeper.Valid() != nil
-	renewed, first := make(chan struct{}), sync.Once{}
-	go keeper.Run(ctx, func(err error) {
-		tell(err)
-		if err == nil {
-			first.Do(func() { close(renewed) })
-		}
-	})
-	if !waits {
-		return nil
-	}
-	select {
-	case <-renewed:
-		return nil
-	case <-asked.Done():
-		return context.Cause(asked)
-	}
-}
-
-// tellRenewal returns a function that logs each new reason why certificates were not renewed, and
-// the end of the problem.
-func tellRenewal(log zerolog.Logger) func(error) {
-	told := ""
-	return func(err error) {
-		now := causeOf(err)
-		if now == told {
-			return
-		}
-		told = now
-		if err == nil {
-			log.Info().Str("report", string(states.AuthorityFailing)).Msg("resolved")
-			return
-		}
-		line := log.Error().Str("report", string(states.AuthorityFailing)).Err(err)
-		if hint := cli.HintOf(connect.ExplainKey(err)); hint != "" {
-			line.Str("hint", hint)
-		}
-		line.Msg("cannot create or renew the certificates of this instance, retrying")
-	}
-}
-
-// causeOf returns what stays the same when a request fails again: the whole error of AWS contains
-// the ID of the request.
-func causeOf(err error) string {
-	var api smithy.APIError
-	switch {
-	case err == nil:
-		return ""
-	case errors.As(err, &api):
-		return api.ErrorCode() + ": " + api.ErrorMessage()
-	default:
-		return err.Error()
-	}
 }

@@ -2,13 +2,13 @@ package instance
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -47,36 +47,49 @@ func openDir(t *testing.T, path string) *datadir.Dir {
 	return dir
 }
 
+// polls is an observer that notes how often the peers are to be checked.
+type polls struct{ peers time.Duration }
+
+func (*polls) Observe() (facts states.Observation) { return facts }
+func (p *polls) Refresh(needs states.Needs)        { p.peers = needs.Peers }
+
+// holdsBack reports whether the decisions of an instance get no facts about its peers.
+func holdsBack(r *renewal) bool {
+	var p polls
+	renewalObserver{&p, r}.Refresh(states.Needs{Peers: time.Second})
+	return p.peers == 0
+}
+
 // A new instance never continues without certificates, and its log names the cause once.
 func TestUseCertificates_NewInstanceWaitsForKey(t *testing.T) {
 	instance := instancetest.OnInstance(t)
 	c := instancetest.WithAuthority(t)
 	var log lockedBuffer
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	ended := make(chan error, 1)
 	refused := make(chan struct{}, 100)
 	clients := &awsclient.Clients{Called: func(service, _ string, outcome awsclient.Outcome) {
 		if service == "KMS" && outcome == awsclient.Failed {
 			refused <- struct{}{}
 		}
 	}}
-	go func() {
-		ended <- useCertificates(ctx, ctx, &c, openDir(t, c.DataDir), newKeeper(&c, clients), zerolog.New(&log))
-	}()
-	for range 2 {
-		select {
-		case <-refused:
-		case err := <-ended:
-			t.Fatalf("did not wait: %v", err)
-		}
+	r, err := useCertificates(t.Context(), &c, openDir(t, c.DataDir), newKeeper(&c, clients), zerolog.New(&log))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if text := log.String(); strings.Count(text, "authority_failing") != 1 || !strings.Contains(text, "NotFoundException") || !strings.Contains(text, "kms:Sign") {
+	defer r.stop()
+	for range 2 {
+		<-refused
+	}
+	failures := renewalObserver{&polls{}, r}.Observe().Failures
+	if !holdsBack(r) || len(failures) != 1 || failures[0].Code != states.AuthorityFailing {
+		t.Errorf("waits: %t, failures %+v", holdsBack(r), failures)
+	}
+	if text := log.String(); strings.Count(text, "cannot create") != 1 || !strings.Contains(text, "NotFoundException") || !strings.Contains(text, "kms:Sign") {
 		t.Errorf("want one line with the cause and the remedy:\n%s", text)
 	}
 	instancetest.CreateKey(t, "alias/etcd")
-	if err := <-ended; err != nil {
-		t.Fatal(err)
+	<-r.ready
+	if failures := (renewalObserver{&polls{}, r}).Observe().Failures; holdsBack(r) || len(failures) > 0 {
+		t.Errorf("with certificates it waits: %t, failures %+v", holdsBack(r), failures)
 	}
 	server, err := authority.Read(c.TLS.Clients.Cert)
 	if err != nil {
@@ -105,10 +118,33 @@ func TestUseCertificates_MemberDoesNotWaitForKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	memberIn(t, d)
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	if err := useCertificates(ctx, ctx, &c, openDir(t, c.DataDir), newKeeper(&c, &awsclient.Clients{}), zerolog.Nop()); err != nil {
-		t.Error(err)
+	r, err := useCertificates(t.Context(), &c, openDir(t, c.DataDir), newKeeper(&c, &awsclient.Clients{}), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.stop()
+	if holdsBack(r) {
+		t.Error("it waits")
+	}
+}
+
+// Clients would reject the member if a renewal dropped the name.
+func TestRenewal_KeepsTheNameOfTheClusterWhileRoute53Fails(t *testing.T) {
+	instancetest.OnInstance(t)
+	instancetest.CreateKey(t, "alias/etcd")
+	c := instancetest.WithAuthority(t)
+	keeper := newKeeper(&c, &awsclient.Clients{})
+	for _, c.HostedZone = range []string{"elephant.example.org", "ZUNKNOWN"} {
+		if err := keeper.Renew(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		server, err := authority.Read(c.TLS.Clients.Cert)
+		if err == nil {
+			err = server.VerifyHostname("releaseetcd.elephant.example.org")
+		}
+		if err != nil {
+			t.Errorf("with the hosted zone %s: %v", c.HostedZone, err)
+		}
 	}
 }
 

@@ -54,13 +54,11 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	keeper := newKeeper(&c, &awsclient.Clients{Called: board.Called})
-	err = useCertificates(watching, asked, &c, dir, keeper, log)
-	if asked.Err() != nil && errors.Is(err, context.Cause(asked)) {
-		return nil // asked to stop while waiting: no etcd runs
-	}
+	renewal, err := useCertificates(watching, &c, dir, keeper, log)
 	if err != nil {
 		return err
 	}
+	defer renewal.stop()
 	process, err := superviseEtcd(c, dir, log, func() { inbox <- func() {} })
 	if err != nil {
 		return err
@@ -83,6 +81,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 			}
 			return e
 		},
+		Observer: func(e *effects.Effects) agent.Observer { return renewalObserver{e, renewal} },
 	})
 	if err != nil {
 		return err
@@ -95,12 +94,15 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	board.Others = &status.Surveyor{Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, Etcd: etcd, Limit: time.Second}
 	r := &reloader{load: load, world: world, log: log, dir: c.EtcdDir}
 	go r.watch(watching, c, inbox)
-	go certificatesOf(&c.TLS).watch(watching, board, log)
+	renewal.whenReady(watching, func() { certificatesOf(&c.TLS).watch(watching, board, log) })
 	if c.StatusAddress != "" && !c.DryRun { // the address belongs to the daemon that runs next to a dry run
 		go board.Serve(watching, c.StatusAddress, log.With().Str("component", "status").Logger())
 	}
 	if c.TLS.CertificatePort != 0 && c.HasAuthority() && !c.DryRun {
-		go issueCertificates(watching, &c, &awsclient.Clients{Called: board.Called}, log.With().Str("component", "certificates").Logger())
+		renewal.whenReady(watching, func() {
+			clients := &awsclient.Clients{Called: board.Called}
+			issueCertificates(watching, &c, clients, log.With().Str("component", "certificates").Logger())
+		})
 	}
 	if !c.DryRun {
 		go listen(watching, asked, signals, inbox, world, r.read)
@@ -109,6 +111,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		return err
 	}
 	if key := world.NewKey(); key != "" && !c.DryRun {
+		renewal.stop()                          // or it may write certificates of the old key after they were deleted
 		if err := dir.UseKey(key); err != nil { // the command may have failed, and without the key the next daemon would start again too
 			return fmt.Errorf("store the authority key that the tag of the group names: %w", err)
 		}
