@@ -192,11 +192,19 @@ const earlier = 10 * time.Minute
 
 // Issue signs a certificate for a public key in the name of a CA of this key.
 func (k *Key) Issue(ctx context.Context, ca *x509.Certificate, public crypto.PublicKey, leaf *Leaf) (*x509.Certificate, error) {
+	return k.issueAt(ctx, time.Now(), ca, public, leaf)
+}
+
+func (k *Key) issueAt(
+	ctx context.Context, now time.Time, ca *x509.Certificate, public crypto.PublicKey, leaf *Leaf,
+) (*x509.Certificate, error) {
+	if err := validAt(now, ca); err != nil { // the clock is wrong by years, and nobody would accept the result
+		return nil, fmt.Errorf("the CA certificate %w", err)
+	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return nil, err
 	}
-	now := time.Now()
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: leaf.User}, NotBefore: now.Add(-earlier), NotAfter: now.Add(leaf.Life), BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, IPAddresses: leaf.Addresses, DNSNames: leaf.Names,
@@ -208,6 +216,19 @@ func (k *Key) Issue(ctx context.Context, ca *x509.Certificate, public crypto.Pub
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
 	return k.sign(ctx, template, ca, public)
+}
+
+// validAt returns an error unless a certificate is valid at a time. It names the date, because the
+// clock may be the cause.
+func validAt(now time.Time, c *x509.Certificate) error {
+	day := now.UTC().Format(time.DateOnly) // with the time of day, each attempt would be a new report
+	switch {
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("is not valid yet: check the clock, which shows %s", day)
+	case now.After(c.NotAfter):
+		return fmt.Errorf("has expired: check the clock, which shows %s", day)
+	}
+	return nil
 }
 
 func (k *Key) sign(ctx context.Context, template, ca *x509.Certificate, public crypto.PublicKey) (*x509.Certificate, error) {

@@ -32,7 +32,10 @@ func (c *Change) next(keys string) *Keeper {
 	prepared := func(f tlsfiles.Files) tlsfiles.Files {
 		return tlsfiles.Files{Cert: beside(f.Cert), Key: f.Key, CA: beside(f.CA)}
 	}
-	return &Keeper{KMS: k.KMS, Key: keys, Who: k.Who, Every: k.Every, Peers: prepared(k.Peers), Server: prepared(k.Server), Root: prepared(k.Root)}
+	return &Keeper{
+		KMS: k.KMS, Key: keys, Who: k.Who, Every: k.Every, clock: k.clock,
+		Peers: prepared(k.Peers), Server: prepared(k.Server), Root: prepared(k.Root),
+	}
 }
 
 func beside(file string) string {

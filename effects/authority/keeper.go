@@ -38,7 +38,16 @@ type Keeper struct {
 	// All three have the same key, and all files are in one directory.
 	Peers, Server, Root tlsfiles.Files
 
-	mu sync.Mutex // of the certificates and CA certificates
+	mu    sync.Mutex       // of the certificates and CA certificates
+	clock func() time.Time // nil: time.Now
+}
+
+// now returns the time of the wall clock, without a monotonic reading: certificates know no other.
+func (k *Keeper) now() time.Time {
+	if k.clock != nil {
+		return k.clock().Round(0)
+	}
+	return time.Now().Round(0)
 }
 
 // Instance is what the certificates of an instance must contain.
@@ -102,7 +111,7 @@ func (k *Keeper) renew(ctx context.Context, who *Instance) error {
 		if err != nil {
 			return err
 		}
-		certificate, err := key.Issue(ctx, ca, private.Public(), &one.leaf)
+		certificate, err := key.issueAt(ctx, k.now(), ca, private.Public(), &one.leaf)
 		if err != nil {
 			return err
 		}
@@ -274,11 +283,15 @@ func (k *Keeper) certificates() (list []*x509.Certificate, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if ca, err := Read(files.CA); err != nil || leaf.Issuer.CommonName != ca.Subject.CommonName {
+		ca, err := Read(files.CA)
+		if err != nil || leaf.Issuer.CommonName != ca.Subject.CommonName {
 			return nil, errors.Join(fmt.Errorf("%s is of another key", files.Cert), err)
 		}
-		if time.Now().After(leaf.NotAfter) {
-			return nil, fmt.Errorf("%s has expired", files.Cert)
+		if err := validAt(k.now(), leaf); err != nil {
+			return nil, fmt.Errorf("%s %w", files.Cert, err)
+		}
+		if err := validAt(k.now(), ca); err != nil {
+			return nil, fmt.Errorf("%s %w", files.CA, err)
 		}
 		list = append(list, leaf)
 	}
@@ -295,7 +308,7 @@ func (k *Keeper) due() time.Duration {
 	wait := k.Every
 	for _, c := range list {
 		sooner := k.Every / 4 * time.Duration(c.Signature[len(c.Signature)-1]) / 256
-		wait = min(wait, time.Until(c.NotBefore.Add(earlier+k.Every-sooner)))
+		wait = min(wait, c.NotBefore.Add(earlier+k.Every-sooner).Sub(k.now()))
 	}
 	return max(wait, 0)
 }
@@ -343,10 +356,28 @@ func (k *Keeper) Run(ctx context.Context, tell func(error)) {
 				wait, pause = pause, min(2*pause, slowest)
 			}
 		}
+		if k.sleep(ctx, wait); ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// clockCheck is how often the keeper looks whether the clock was set.
+const clockCheck = 5 * time.Second
+
+// sleep waits for a duration, or until ctx ends. It returns early if the clock is set or the machine
+// is resumed: timers do not notice that, and the certificates may be invalid from then on.
+func (k *Keeper) sleep(ctx context.Context, wait time.Duration) {
+	for ; wait > 0; wait -= clockCheck {
+		step := min(wait, clockCheck)
+		expected := k.now().Add(step)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(wait):
+		case <-time.After(step):
+		}
+		if k.now().Sub(expected).Abs() > time.Second {
+			return
 		}
 	}
 }

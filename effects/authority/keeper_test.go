@@ -208,3 +208,89 @@ func TestKeeper_RenewsAtStartOnlyIfAddressChanged(t *testing.T) {
 		}
 	})
 }
+
+// Each bubble has its own clock, so the second one is the corrected clock of a restarted daemon.
+func TestKeeper_ReplacesCertificatesFromAClockThatWasAhead(t *testing.T) {
+	k := newKeeper(t, newKMS(), "127.0.0.1")
+	synctest.Test(t, func(t *testing.T) {
+		started()
+		time.Sleep(time.Hour)
+		renew(t, k)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		started()
+		if err := k.Valid(); err == nil || !strings.Contains(err.Error(), "not valid yet") {
+			t.Errorf("a certificate from the future: %v", err)
+		}
+		ctx, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		k.Run(ctx, func(error) {})
+		if err := errors.Join(k.Valid(), connect(t, k.Peers, k.Peers), connect(t, k.Server, k.Root)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestKeeper_RenewsSoonAfterTheClockIsCorrected(t *testing.T) {
+	for _, wrong := range []time.Duration{time.Hour, 30 * day, -30 * day, -20 * 365 * day, 40 * 365 * day} {
+		k := newKeeper(t, newKMS(), "127.0.0.1")
+		synctest.Test(t, func(t *testing.T) {
+			started()
+			corrected := time.Now().Add(10 * time.Minute)
+			k.clock = func() time.Time {
+				if time.Now().Before(corrected) {
+					return time.Now().Add(wrong)
+				}
+				return time.Now()
+			}
+			ctx, stop := context.WithDeadline(t.Context(), corrected.Add(clockCheck+time.Second))
+			defer stop()
+			k.Run(ctx, func(error) {})
+			if err := errors.Join(k.Valid(), connect(t, k.Peers, k.Peers), connect(t, k.Server, k.Root)); err != nil {
+				t.Errorf("the clock was off by %s: %v", wrong, err)
+			}
+		})
+	}
+}
+
+// They are valid again when the clock is corrected, even if KMS is down then.
+func TestKeeper_KeepsCertificatesWhileTheClockIsOutsideTheValidityOfTheCA(t *testing.T) {
+	k := newKeeper(t, newKMS(), "127.0.0.1")
+	renew(t, k)
+	before := read(t, k.Peers.Cert)
+	for _, k.clock = range []func() time.Time{
+		func() time.Time { return time.Unix(0, 0) }, func() time.Time { return validUntil.Add(day) },
+	} {
+		err := k.Renew(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "check the clock") || read(t, k.Peers.Cert) != before {
+			t.Errorf("at %s: %v", k.clock(), err)
+		}
+	}
+}
+
+func TestKeeper_AddsAMissingNameAsSoonAsItIsKnown(t *testing.T) {
+	f := newKMS()
+	k := newKeeper(t, f, "127.0.0.1")
+	synctest.Test(t, func(t *testing.T) {
+		started()
+		whole, known := k.Who, time.Now().Add(10*time.Minute)
+		k.Who = func(ctx context.Context) (Instance, error) {
+			who, err := whole(ctx)
+			if time.Now().Before(known) {
+				who.Names, who.Incomplete = nil, errors.New("no name")
+			}
+			return who, err
+		}
+		ctx, stop := context.WithDeadline(t.Context(), known.Add(urgent+time.Second))
+		defer stop()
+		k.Run(ctx, func(err error) {
+			if k.Valid() != nil || (err != nil) != time.Now().Before(known) {
+				t.Errorf("%s before the name is known: %v, %v", time.Until(known), k.Valid(), err)
+			}
+		})
+		server, err := Read(k.Server.Cert)
+		if got := f.count(); err != nil || server.VerifyHostname("a.example.org") != nil || got != 8 {
+			t.Errorf("%d signatures, want 8; names %q, %v", got, server.DNSNames, err)
+		}
+	})
+}
