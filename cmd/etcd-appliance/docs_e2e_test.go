@@ -54,6 +54,9 @@ func TestDocs_CommandsWork(t *testing.T) {
 			m := openMachine(ctx, t, r, &v.InService()[0], o.EtcdDir)
 			m.run(connectsEtcdctl(t))
 			for _, c := range list {
+				if _, err := r.WaitDNS(ctx, 3); err != nil { // the block before may have terminated an instance
+					t.Fatal(err)
+				}
 				begun := time.Now()
 				said := m.run(c.text)
 				t.Logf("%s:%d (%s)\n%s%s", page, c.line, time.Since(begun).Round(time.Millisecond), c.text, said)

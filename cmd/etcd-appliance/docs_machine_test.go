@@ -35,8 +35,12 @@ type machine struct {
 	out *bufio.Reader
 }
 
-// patience is how long commands that fail are repeated, like an operator who waits for the cluster.
+// patience is how long commands are repeated that come too early.
 const patience = 20 * time.Second
+
+// tooEarly matches the refusals of a command that runs a moment after the one before, which no person
+// does. Nothing else is repeated: a second attempt would hide a command that fails now and then.
+var tooEarly = regexp.MustCompile(`has no archive|the archive begins later|use --at '|` + notLostYet.String())
 
 // boot needs the variables of openMachine. A script stands for systemd: it stops and starts the daemon of stoppableDaemon.
 const boot = `
@@ -153,7 +157,7 @@ func openMachine(ctx context.Context, t *testing.T, r *rig.Rig, on *clusterview.
 	return m
 }
 
-// run runs commands, and returns their output. It fails the test if one of them keeps failing.
+// run runs commands, and returns their output. It fails the test if one of them fails.
 func (m *machine) run(commands string) string {
 	m.t.Helper()
 	hint := "" // the archive of a cluster that rests does not reach the present moment, and an error names the last one that it has
@@ -162,7 +166,7 @@ func (m *machine) run(commands string) string {
 		if err == nil {
 			return said
 		}
-		if time.Since(begun) > patience {
+		if !tooEarly.MatchString(said) || time.Since(begun) > patience {
 			m.t.Fatalf("%v\n%s\n%s", err, commands, said)
 		}
 		m.t.Logf("%v, and is repeated:\n%s", err, said)

@@ -3,9 +3,11 @@ package main
 import (
 	"encoding/json"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,12 +39,28 @@ func preflightOn(t *testing.T, r *rig.Rig, instance, to string, env ...string) (
 	return byName, code
 }
 
+// fastDisk returns a directory in memory, if there is room. preflight rightly warns of a disk that the
+// clusters of other tests keep busy.
+func fastDisk(t *testing.T) string {
+	t.Helper()
+	var memory syscall.Statfs_t
+	if err := syscall.Statfs("/dev/shm", &memory); err != nil || float64(memory.Bavail)*float64(memory.Bsize) < 4<<30 {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp("/dev/shm", "etcd-appliance-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
 // A new cluster on 3.5 passes all checks, except with a flag that 3.7 does not have, or with a target that no upgrade reaches. Afterwards
 // the cluster is upgraded to 3.7, which shows that preflight changes nothing.
 func TestPreflight_FindsRemovedFlagsAndUnreachableTargets(t *testing.T) {
 	t.Parallel()
 	servers := rigtest.Etcd(t)
-	ctx, r, w := upgradeRig(t, servers, "3.5")
+	ctx, r, w := upgradeRigFrom(t, 3, rig.Options{EtcdDir: servers, EtcdVersion: "3.5", Dir: fastDisk(t)})
 	instance := r.Latest().InService()[0]
 	checks, code := preflightOn(t, r, instance.ID, "3.7")
 	for name, c := range checks {

@@ -365,11 +365,11 @@ func TestTLS_RejectsInstanceOfAnotherAuthority(t *testing.T) {
 		t.Fatal(err)
 	}
 	v, err := r.Wait(ctx, func(v *clusterview.View) error {
-		at := slices.IndexFunc(v.InService(), func(i clusterview.Instance) bool { return i.ID != first })
-		if at < 0 {
+		second := launching(v)
+		if len(second) == 0 {
 			return errors.New("the second instance is not launched yet")
 		}
-		log, err := os.ReadFile(filepath.Join(r.Dir(), v.InService()[at].ID+".log"))
+		log, err := os.ReadFile(r.LogFile(second[0].ID))
 		if err != nil {
 			return err
 		}

@@ -227,7 +227,10 @@ func TestUpgrade_FinishesFrom23(t *testing.T) {
 			}
 			t.Parallel()
 			servers := oldServers(t, "2.3", "3.0")
-			ctx, r, w := upgradeRigWith(t, servers, "2.3", "--snapshot-count=200", "--tag-interval=1s")
+			ctx, r, w := upgradeRigFrom(t, 3, rig.Options{
+				EtcdDir: servers, EtcdVersion: "2.3", Without: partsFor("2.3"), Dir: fastDisk(t),
+				Args: []string{"--snapshot-count=200", "--tag-interval=1s"},
+			})
 			if how == "in place" {
 				preflightAt23(t, r)
 			}

@@ -23,7 +23,8 @@ var daemonCases = []testCase{
 // archives rebuilds the cluster from the bucket that its stack has created, and compares the two.
 func archives(t *testing.T, c *cluster) {
 	m := c.follower(t)
-	out := eventually(t, time.Minute, m, "etcd-appliance archive verify")
+	eventually(t, time.Minute, m, "etcd-appliance archive list | grep -q 'any revision'")
+	out := sh(t, m, "etcd-appliance archive verify") // once: a second attempt could hide different data
 	if !strings.Contains(out, "the running cluster has the same data") {
 		t.Errorf("archive verify: %s", out)
 	}
@@ -107,8 +108,8 @@ func runsOutOfMemory(t *testing.T, c *cluster) {
 	sh(t, m, "for p in $(pgrep -x etcd) $("+mainPID+"); do echo 1000 >/proc/$p/oom_score_adj; done")
 	// tail buffers an endless line. It is killed after the other two.
 	sh(t, m, "systemd-run --quiet --wait tail /dev/zero || true")
-	eventually(t, 30*time.Second, m, "pgrep -o -x etcd")
-	after := sh(t, m, "pgrep -o -x etcd; "+mainPID)
+	// In one command, because a starting daemon also runs servers that only print their version.
+	after := eventually(t, 30*time.Second, m, "pgrep -o -x etcd && "+mainPID)
 	for i, old := range strings.Fields(before) {
 		if strings.Fields(after)[i] == old {
 			t.Errorf("process %s was not killed: check that this host supports memory limits", old)

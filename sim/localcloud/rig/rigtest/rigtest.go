@@ -124,7 +124,10 @@ func Open(ctx context.Context, t *testing.T, o rig.Options) *rig.Rig {
 	if o.Daemon == "" {
 		o.Daemon = Daemon(t)
 	}
-	o.Dir, o.Warn = t.TempDir(), func(err error) { t.Error(err) }
+	if o.Dir == "" {
+		o.Dir = t.TempDir()
+	}
+	o.Warn = func(err error) { t.Error(err) }
 	// Before most upgrades a member writes until etcd takes a snapshot. The default is 5000 entries, which takes longer than the upgrade.
 	o.Args = append([]string{"--snapshot-count=500"}, o.Args...)
 	r, err := rig.Start(ctx, o.DefaultStack())
