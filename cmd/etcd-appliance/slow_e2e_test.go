@@ -74,16 +74,11 @@ func TestSlowDisk_LeaderMovesAway(t *testing.T) {
 // median returns how long a write takes.
 func (c *archivedCluster) median(of int) time.Duration {
 	c.t.Helper()
-	finder := c.Finder()
-	defer finder.Close()
+	client := clientOf(c.t, c.Rig, urlsOf(c.Latest())...)
 	times := make([]time.Duration, of)
 	for i := range times {
-		client, err := finder.Client(c.ctx)
 		begun := time.Now()
-		if err == nil {
-			_, err = client.Put(c.ctx, "speed", "x")
-		}
-		if err != nil {
+		if _, err := client.Put(c.ctx, "speed", "x"); err != nil {
 			c.t.Fatal(err)
 		}
 		times[i] = time.Since(begun)
