@@ -122,10 +122,9 @@ func (r *roller) prepare(ctx context.Context) error {
 
 // blocked returns why the roll cannot start.
 func (r *roller) blocked(now *Look) error {
-	n := len(now.InService())
 	switch {
-	case n < 3:
-		return fmt.Errorf("a cluster of %d cannot be upgraded without downtime: resize it to 3 first", n)
+	case now.Desired < 3: // not the instances in service: a hook may hold the replacement of an interrupted roll
+		return fmt.Errorf("a cluster of %d cannot be upgraded without downtime: resize it to 3 first", now.Desired)
 	case now.Halt.Owner != "":
 		return now.halted()
 	}

@@ -114,6 +114,20 @@ func TestReplace_ContinuesStoppedRoll(t *testing.T) {
 	}
 }
 
+func TestReplace_ContinuesWhileTheHookHoldsAReplacement(t *testing.T) {
+	c := newCluster("3.6.1", "3.6.1", "3.7.0")
+	c.Instances[2].Lifecycle = "Pending:Wait"
+	c.before[5] = func() {
+		if len(c.terminated) > 0 {
+			t.Errorf("terminated %v before the replacement was in service", c.terminated)
+		}
+		c.Instances[2].Lifecycle = "InService"
+	}
+	if err := Run(t.Context(), c.options(true)); err != nil || len(c.terminated) != 2 {
+		t.Errorf("terminated %v: %v", c.terminated, err)
+	}
+}
+
 func TestInPlace_ConfiguresTheGroupOnce(t *testing.T) {
 	c := newCluster("3.6.1", "3.6.1", "3.6.1")
 	if err := Run(t.Context(), c.options(false)); err != nil || c.wanted != v37 || len(c.terminated) > 0 {
