@@ -34,6 +34,7 @@ func TestRecover_ContinuesWithTheRemainingMember(t *testing.T) {
 	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	c.put(0, 100)
+	c.replicated()
 	left := view.InService()[0]
 	if out, err := c.on(&left, "recover", "--yes").CombinedOutput(); err == nil || !strings.Contains(string(out), "there is nothing to recover") {
 		t.Fatalf("a cluster with a quorum: %v\n%s", err, out)
@@ -54,6 +55,7 @@ func TestRecover_FromEtcd32(t *testing.T) {
 	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: oldServers(t, "3.2"), EtcdVersion: "3.2"}, 5)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	c.put(0, 100)
+	c.replicated()
 	left := view.InService()[:2]
 	destroy(ctx, t, c.Rig, view.InService()[2:]...)
 	plans := func(in *clusterview.Instance, want string) {
@@ -97,6 +99,7 @@ func TestRecover_WithAnOldClaim(t *testing.T) {
 	left, change := view.InService()[0], func(types.ChangeAction) {}
 	for _, answer := range []string{"", "y\n"} { // the second time, it asks
 		c.put(0, 100)
+		c.replicated()
 		healthy, err := c.WaitDNS(ctx, 3)
 		if err != nil {
 			t.Fatal(err)
@@ -158,6 +161,7 @@ func TestRecover_CountsInstancesAsLostThatAreNoLongerListed(t *testing.T) {
 	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	c.put(0, 100)
+	c.replicated()
 	left := view.InService()[0]
 	for _, in := range view.InService()[1:] {
 		destroy(ctx, t, r, in)
@@ -381,6 +385,7 @@ func TestRecover_LostMajorityJoinsTheNewCluster(t *testing.T) {
 	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Daemon: heldDaemon(t)}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
 	c.put(0, 100)
+	c.replicated()
 	for _, in := range view.InService()[1:] {
 		if err := os.WriteFile(filepath.Join(c.Dir(), in.ID, "hold"), nil, 0o600); err != nil {
 			t.Fatal(err)

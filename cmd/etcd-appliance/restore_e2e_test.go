@@ -65,6 +65,15 @@ func (c *archivedCluster) put(from, until int) {
 	}
 }
 
+// replicated returns when every member has applied all writes, which a quorum read proves. A write is
+// acknowledged by a majority, so the members that survive its loss need not have the last one.
+func (c *archivedCluster) replicated() {
+	c.t.Helper()
+	for _, in := range c.Latest().InService() {
+		c.keys(&in)
+	}
+}
+
 // expect fails the test unless a cluster of three has exactly these keys.
 func (c *archivedCluster) expect(from, until int) {
 	c.t.Helper()
