@@ -36,7 +36,8 @@ func TestCloud_GroupHasHooksAndPolicyUnlessFlagsTurnThemOff(t *testing.T) {
 		err = r.Launch(t.Context(), 3)
 		var group awsfake.Group
 		r.Cloud.Do(func(c *awsfake.Cloud) { group, _ = c.Group(r.Options().Group) })
-		if err := errors.Join(err, r.Close()); err != nil || len(group.Hooks) != tt.hooks || group.Maintenance != tt.policy {
+		err = errors.Join(err, r.Close())
+		if err != nil || len(group.Hooks) != tt.hooks || group.Maintenance != tt.policy {
 			t.Errorf("with %q the group is %+v: %v", tt.flag, group, err)
 		}
 	}

@@ -90,7 +90,8 @@ func TestCloud_RunsTheDefaultStackAndPrintedCommandsWork(t *testing.T) {
 	before, faults, _ := strings.Cut(startCloud(t), "# Freeze")
 	freeze, rest, _ := strings.Cut("# Freeze"+faults, "# Mark")
 	_, frozen, _ := strings.Cut(freeze, "kill -STOP ")
-	const states = `until ! ps -o stat= $pids | grep -qv T; do sleep 0.1; done; ps -o state=,comm= $pids; kill -CONT $pids`
+	const states = `until ! ps -o stat= $pids | grep -qv T; do sleep 0.1; done
+		ps -o state=,comm= $pids; kill -CONT $pids`
 	out := paste(t, before+freeze+"pids="+frozen+states+"\n# Mark"+rest)
 	for _, want := range []string{"https://", "can be restored up to", "T etcd\n", "T etcd-appliance\n"} {
 		if !strings.Contains(out, want) {

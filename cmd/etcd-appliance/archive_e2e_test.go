@@ -49,7 +49,9 @@ func TestArchive_KeepsEveryWriteOfGroupScaledToZero(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	r, _ := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Args: []string{"--compact-after=1s"}}, 3)
+	r, _ := rigtest.Start(ctx, t, rig.Options{
+		EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Args: []string{"--compact-after=1s"},
+	}, 3)
 	var writers []*rig.Writer // their clients send each request to another member
 	for i := range 5 {
 		writers = append(writers, r.Write(fmt.Sprintf("writer%d/", i)))

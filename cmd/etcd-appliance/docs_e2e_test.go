@@ -51,12 +51,16 @@ func TestDocs_CommandsWork(t *testing.T) {
 			continue
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
+			settle := func() { // the block before may have terminated an instance
+				if _, err := r.WaitDNS(ctx, 3); err != nil {
+					t.Fatal(err)
+				}
+			}
+			settle()
 			m := openMachine(ctx, t, r, &v.InService()[0], o.EtcdDir)
 			m.run(connectsEtcdctl(t))
 			for _, c := range list {
-				if _, err := r.WaitDNS(ctx, 3); err != nil { // the block before may have terminated an instance
-					t.Fatal(err)
-				}
+				settle()
 				begun := time.Now()
 				said := m.run(c.text)
 				t.Logf("%s:%d (%s)\n%s%s", page, c.line, time.Since(begun).Round(time.Millisecond), c.text, said)
@@ -204,7 +208,9 @@ func TestDocs_RestoresFile(t *testing.T) {
 	servers, steps := docsServers(t), stepsFor(t, "recovery.md", 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	r, first := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.7", Args: []string{"--on-total-loss=halt"}}, 3)
+	r, first := rigtest.Start(ctx, t, rig.Options{
+		EtcdDir: servers, EtcdVersion: "3.7", Args: []string{"--on-total-loss=halt"},
+	}, 3)
 	const etcdctl = `
 		cd /var/lib/etcd-appliance/tls && export ETCDCTL_CACERT=$PWD/ca.pem ETCDCTL_CERT=$PWD/root.pem ETCDCTL_KEY=$PWD/instance.key ETCDCTL_ENDPOINTS=https://127.0.0.1:2379
 		cd; etcdctl `

@@ -95,7 +95,8 @@ func (h *handwork) restore() {
 	for _, in := range h.Latest().InService() {
 		list = append(list, in.ID+"=https://"+in.Address+":2380")
 	}
-	h.etcdutl(append(args, "--initial-advertise-peer-urls", "https://"+h.member.Address+":2380", "--initial-cluster", strings.Join(list, ","))...)
+	h.etcdutl(append(args, "--initial-advertise-peer-urls", "https://"+h.member.Address+":2380",
+		"--initial-cluster", strings.Join(list, ","))...)
 }
 
 // copyOther puts the data of another member in the place of the member's own.

@@ -42,7 +42,10 @@ func testAuthority(t *testing.T, minor string) {
 	servers := rigtest.Etcd(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: minor, Args: []string{"--tag-interval=1s", "--renew-certificates=2s", "--certificate-port=2382"}}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{
+		EtcdDir: servers, EtcdVersion: minor,
+		Args: []string{"--tag-interval=1s", "--renew-certificates=2s", "--certificate-port=2382"},
+	}, 3)
 	leader, ok := view.Leader()
 	if !ok {
 		t.Fatal("no leader")

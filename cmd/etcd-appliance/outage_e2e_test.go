@@ -155,7 +155,8 @@ func reports(ctx context.Context, in *clusterview.Instance, code states.Code, ca
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(s.Reports, func(r states.Report) bool { return r.Code == code && strings.Contains(r.Text, cause) }) {
+	wanted := func(r states.Report) bool { return r.Code == code && strings.Contains(r.Text, cause) }
+	if !slices.ContainsFunc(s.Reports, wanted) {
 		return fmt.Errorf("%s has the reports %+v, want %s with %q", in.ID, s.Reports, code, cause)
 	}
 	return nil

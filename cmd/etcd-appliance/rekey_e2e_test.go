@@ -32,7 +32,9 @@ func TestRekey_OtherVersions(t *testing.T) {
 
 func testRekey(t *testing.T, servers, minor string) {
 	t.Helper()
-	ctx, r, w := upgradeRigFrom(t, 3, rig.Options{EtcdDir: servers, EtcdVersion: minor, Args: []string{"--tag-interval=1s", "--renew-certificates=2s"}})
+	ctx, r, w := upgradeRigFrom(t, 3, rig.Options{
+		EtcdDir: servers, EtcdVersion: minor, Args: []string{"--tag-interval=1s", "--renew-certificates=2s"},
+	})
 	client := kms.NewFromConfig(r.AWS("operator"))
 	created, err := client.CreateKey(ctx, &kms.CreateKeyInput{KeySpec: types.KeySpecRsa3072, KeyUsage: types.KeyUsageTypeSignVerify})
 	if err != nil {

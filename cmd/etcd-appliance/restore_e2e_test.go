@@ -42,7 +42,9 @@ func startArchived(ctx context.Context, t *testing.T) (*archivedCluster, *cluste
 	if err := os.WriteFile(daemon, []byte(script), 0o700); err != nil { //nolint:gosec // the file is executed
 		t.Fatal(err)
 	}
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: servers, EtcdVersion: "3.7", Daemon: daemon, Args: []string{"--archive-interval=1s"}}, 3)
+	r, view := rigtest.Start(ctx, t, rig.Options{
+		EtcdDir: servers, EtcdVersion: "3.7", Daemon: daemon, Args: []string{"--archive-interval=1s"},
+	}, 3)
 	return &archivedCluster{r, t, ctx, endpoint}, view
 }
 

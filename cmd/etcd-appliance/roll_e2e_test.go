@@ -137,7 +137,8 @@ func TestCommands_UsePortsFromSettingsOfDaemon(t *testing.T) {
 	settings := filepath.Join(t.TempDir(), "environment")
 	text := "ETCD_APPLIANCE_CLIENT_PORT=4001\nETCD_APPLIANCE_PEER_PORT=7001\nETCD_APPLIANCE_ETCD_VERSION=3.6\n" +
 		"ETCD_APPLIANCE_ETCD_DIR=" + r.Options().EtcdDir + "\nETCD_APPLIANCE_DATA_DIR=" + filepath.Join(r.Dir(), instance.ID, "data") +
-		"\nETCD_APPLIANCE_STATUS_ADDRESS=" + rig.StatusAddress(&instance) + "\nETCD_APPLIANCE_AUTHORITY_KEY=" + rig.AuthorityKey + "\n"
+		"\nETCD_APPLIANCE_STATUS_ADDRESS=" + rig.StatusAddress(&instance) +
+		"\nETCD_APPLIANCE_AUTHORITY_KEY=" + rig.AuthorityKey + "\n"
 	if err := os.WriteFile(settings, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func create(t *testing.T, size int) (*stack.Stack, awsfake.Group) {
 		Region: "eu-central-1", BaseEndpoint: aws.String(cloud.URL()),
 		Credentials: credentials.NewStaticCredentialsProvider("operator", awsfake.SecretKey, ""),
 	}
-	s, err := stack.Create(t.Context(), config, "etcd", placeholders.ReplaceAllString(string(text), ""), map[string]string{
+	s, err := stack.Create(t.Context(), config, "etcd", string(placeholders.ReplaceAll(text, nil)), map[string]string{
 		"StackVersion": "one", "HostedZone": "example.org", "InstanceCount": strconv.Itoa(size),
 		"Source": "s3://releases/release.tar.gz", "SourceSha256": "none", "SourceObjectArn": "",
 		"VpcId": "vpc-00000000000000001", "Subnets": "subnet-1", "ClientCidr": "10.0.0.0/16",
@@ -64,11 +64,14 @@ func TestDefaultStack_EqualsTheTemplate(t *testing.T) {
 			if !slices.Equal(group.Hooks, hooks) {
 				t.Errorf("the template has the hooks %+v, defaultstack %+v", group.Hooks, hooks)
 			}
-			policy := awsfake.Bounds{Min: defaultstack.MinHealthyPercentage, Max: defaultstack.MaxHealthyPercentage(size)}
+			policy := awsfake.Bounds{
+				Min: defaultstack.MinHealthyPercentage, Max: defaultstack.MaxHealthyPercentage(size),
+			}
 			if group.Maintenance != policy {
 				t.Errorf("the template has the maintenance policy %+v, defaultstack %+v", group.Maintenance, policy)
 			}
-			if !strings.HasPrefix(s.Outputs["Endpoint"], "https://") || !strings.HasPrefix(s.Outputs["Archive"], "s3://") {
+			if !strings.HasPrefix(s.Outputs["Endpoint"], "https://") ||
+				!strings.HasPrefix(s.Outputs["Archive"], "s3://") {
 				t.Errorf("by default the template lacks TLS or the archive: %v", s.Outputs)
 			}
 		})

@@ -52,7 +52,8 @@ func (r *Rig) Scale(ctx context.Context, n int) error {
 // Terminate terminates an instance through Auto Scaling, which replaces it. After the terminating
 // hook, its processes are killed and its disk is deleted. [Rig.Destroy] does not wait for the hook.
 func (r *Rig) Terminate(ctx context.Context, instance string) error {
-	_, err := autoscaling.NewFromConfig(r.awsOf(instance)).TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
+	client := autoscaling.NewFromConfig(r.awsOf(instance))
+	_, err := client.TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
 		InstanceId: &instance, ShouldDecrementDesiredCapacity: aws.Bool(false),
 	})
 	return err
