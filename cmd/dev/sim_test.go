@@ -2,10 +2,12 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/sim"
@@ -81,5 +83,15 @@ func TestSimScenarios_RunWithAndWithoutFaults(t *testing.T) {
 	}
 	if trace := simulate(t, "trace", "bootstrap"); !strings.Contains(trace, "Bootstrapping -> LeadingHousekeeping") || !strings.Contains(trace, "held: ") {
 		t.Errorf("the trace of the scenario:\n%s", trace)
+	}
+}
+
+func TestSimSoak_SaysHowToRepeatItsSeeds(t *testing.T) {
+	t.Parallel()
+	before := firstFreshSeed(time.Now())
+	var from uint64
+	printed := simulate(t, "soak", "--seeds", "0")
+	if _, err := fmt.Sscanf(printed, "starting at seed %d; to repeat: dev sim --from", &from); err != nil || from < before {
+		t.Errorf("%v: %s", err, printed)
 	}
 }

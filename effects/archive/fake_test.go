@@ -87,7 +87,7 @@ func (m *memory) Folders(context.Context) (list []string, _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, name := range m.names() {
-		if parts := strings.Split(name, "/"); len(parts) > 1 {
+		if parts := strings.Split(name, "/"); len(parts) > 2 {
 			list = append(list, parts[1])
 		}
 	}

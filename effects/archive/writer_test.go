@@ -261,10 +261,15 @@ func TestWriter_LostRevisionsBeginNewHistory(t *testing.T) {
 				for range since {
 					b.etcd.put("another history", "k")
 				}
-				_, stop = b.run()
+				_, stop = b.run(func(c *Config) { c.NoteFolders = true })
 				time.Sleep(20 * time.Second)
 				b.write(10, time.Second)
 				stop()
+				b.expectNotices("00000000000000c1")
+				if err := Dismiss(b.Context(), b.store, "00000000000000c1"); err != nil {
+					b.Error(err)
+				}
+				b.expectNotices()
 				if revision, value, err := restoreValue(b.T, b.store, Target{Cluster: "00000000000000c1"}, "k"); err != nil || revision != b.etcd.revision() || value != number(revision) {
 					b.Errorf("newest: %d %s %v", revision, value, err)
 				}
@@ -274,6 +279,13 @@ func TestWriter_LostRevisionsBeginNewHistory(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func (b *bench) expectNotices(want ...string) {
+	b.Helper()
+	if got, err := Notices(b.Context(), b.store); err != nil || !slices.Equal(got, want) {
+		b.Errorf("notices %q, want %q: %v", got, want, err)
 	}
 }
 
@@ -622,6 +634,28 @@ func TestFinish_RetriesUntilStoreAnswers(t *testing.T) {
 			b.Errorf("the last full snapshot is %+v", s)
 		}
 		b.restores(2, 9)
+	})
+}
+
+// The member that has archived later events may be terminated before it has stored a full snapshot.
+func TestFinish_TakesTheOnlySnapshotAlthoughOthersAreAhead(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.store.fails(func(name string) (error, error) {
+			if strings.HasPrefix(name, keptDir) {
+				return errors.New("connection reset"), nil
+			}
+			return nil, nil
+		})
+		_, stop := b.run()
+		b.write(10, 5*time.Second)
+		stop()
+		b.store.fails(nil)
+		b.etcd.history = b.etcd.history[:5]
+		w := NewWriter(Config{Etcd: finalEtcd{b.etcd}, Store: b.store, Temp: func() (File, error) { return TempFile("") }})
+		if err := w.Finish(b.Context()); err != nil {
+			b.Error(err)
+		}
+		b.restores(6, 11)
 	})
 }
 

@@ -1,0 +1,124 @@
+package archiver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// shelf is one directory and a bucket. It notes what happens to them.
+type shelf struct {
+	archive.Store
+	data    []states.AsideData
+	compare func(context.Context) (archive.Finding, error)
+	refuses error // the bucket does
+	events  []string
+}
+
+func (s *shelf) ListAside() ([]states.AsideData, error) { return slices.Clone(s.data), nil }
+
+func (s *shelf) Compare(ctx context.Context, _ states.AsideData, _ string) (archive.Finding, error) {
+	return s.compare(ctx)
+}
+
+func (s *shelf) Pack(states.AsideData, io.Writer) error { return nil }
+
+func (s *shelf) Keep(d states.AsideData) error {
+	d.Kept = true
+	s.data[0] = d
+	return nil
+}
+
+func (s *shelf) Discard(_ states.AsideData, proof states.Proof) error {
+	names := map[states.Proof]string{states.InCluster: "in the cluster", states.InArchive: "in the archive"}
+	s.data, s.events = nil, append(s.events, "deleted: "+names[proof])
+	return nil
+}
+
+func (s *shelf) Create(_ context.Context, name string, _ archive.Content) error {
+	if s.refuses == nil {
+		s.events = append(s.events, "copied to "+name)
+	}
+	return s.refuses
+}
+
+func (s *shelf) reviewer(archived bool) *Reviewer {
+	temp := func() (archive.File, error) { return archive.TempFile("") }
+	beside := func(work func(context.Context)) func() {
+		ctx, stop := context.WithCancel(context.Background())
+		go work(ctx)
+		return stop
+	}
+	config := archive.Config{Store: s, Temp: temp, Clock: archive.SystemClock{}}
+	return NewReviewer(Ports{Config: config, Beside: beside, Aside: s, Archived: archived})
+}
+
+func (s *shelf) outcome() string {
+	synctest.Wait()
+	events := slices.Clone(s.events)
+	for _, d := range s.data {
+		events = append(events, fmt.Sprintf("kept %t, reported %t", d.Kept, d.Review.Missing != ""))
+	}
+	return strings.Join(events, "; ")
+}
+
+func TestReviewer_DeletesOnlyWithProof(t *testing.T) {
+	const (
+		reported  = "kept true, reported true"
+		copied    = "copied to kept/old-i-a.tar.zst; " + reported
+		untouched = "kept false, reported false"
+	)
+	unknown, missing, failure := archive.Finding{Unknown: "damaged"}, archive.Finding{Missing: 1}, errors.New("timeout")
+	for name, c := range map[string]struct {
+		data                    states.AsideData
+		finding                 archive.Finding
+		clusterErr, bucketErr   error
+		withArchive, andWithout string
+	}{
+		"redundant":                      {withArchive: "deleted: in the cluster", andWithout: "deleted: in the cluster"},
+		"redundant, forced":              {data: states.AsideData{Kept: true}, withArchive: "kept true, reported false", andWithout: "kept true, reported false"},
+		"has a write":                    {finding: missing, withArchive: copied, andWithout: reported},
+		"unreadable":                     {finding: unknown, withArchive: "copied to set-aside/old-i-a.tar.zst; deleted: in the archive", andWithout: reported},
+		"unreadable, forced":             {data: states.AsideData{Kept: true}, finding: unknown, withArchive: copied, andWithout: reported},
+		"unreadable, of another cluster": {data: states.AsideData{Cluster: 8}, finding: unknown, withArchive: copied, andWithout: reported},
+		"the cluster fails":              {clusterErr: failure, withArchive: untouched, andWithout: untouched},
+		"the bucket fails":               {finding: unknown, bucketErr: failure, withArchive: untouched, andWithout: reported},
+		"the bucket fails, with a write": {finding: missing, bucketErr: failure, withArchive: reported, andWithout: reported},
+	} {
+		for archived, want := range map[bool]string{true: c.withArchive, false: c.andWithout} {
+			synctest.Test(t, func(t *testing.T) {
+				c.data.Name = "old"
+				s := &shelf{data: []states.AsideData{c.data}, refuses: c.bucketErr}
+				s.compare = func(context.Context) (archive.Finding, error) { return c.finding, c.clusterErr }
+				s.reviewer(archived).Start("i-a", 7, "endpoint")
+				if got := s.outcome(); got != want {
+					t.Errorf("%s, archived %t: %s; want %s", name, archived, got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestReviewer_StopsComparingToCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &shelf{data: []states.AsideData{{Name: "old", Kept: true}}}
+		s.compare = func(ctx context.Context) (archive.Finding, error) { <-ctx.Done(); return archive.Finding{}, ctx.Err() }
+		r, begun := s.reviewer(true), time.Now()
+		for _, endpoint := range []string{"endpoint", "", ""} {
+			r.Start("i-a", 7, endpoint)
+			synctest.Wait()
+		}
+		if got := s.outcome(); !strings.HasPrefix(got, "copied to kept/") || time.Since(begun) > 0 {
+			t.Errorf("after %s: %s", time.Since(begun), got)
+		}
+	})
+}
