@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
@@ -109,4 +110,39 @@ func fill(ctx context.Context, r *rig.Rig) *filler {
 		}
 	}()
 	return f
+}
+
+// The delete is the last revision, because etcd refuses every write after it.
+func TestDatabase_IsWritableAfterOneDelete(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", EtcdArgs: []string{"--quota-backend-bytes=33554432"}}, 3)
+	client := clientOf(t, r, urlsOf(view)...)
+	var err error
+	for n := 0; !errors.Is(err, rpctypes.ErrNoSpace); n++ {
+		if _, err = client.Put(ctx, fmt.Sprint("filler/", n), strings.Repeat("x", 100<<10)); ctx.Err() != nil {
+			t.Fatal(err)
+		}
+	}
+	leader, _ := view.Leader()
+	eventually(ctx, t, func() error {
+		_, v, err := survey(ctx, &leader)
+		if err == nil && !strings.Contains(fmt.Sprint(v.Here.Reports), "delete keys") {
+			err = fmt.Errorf("no advice to delete keys: %v", v.Here.Reports)
+		}
+		return err
+	})
+	if _, err := client.Delete(ctx, "filler/", clientv3.WithPrefix()); err != nil {
+		t.Fatal(err)
+	}
+	begun := time.Now()
+	eventually(ctx, t, func() error {
+		_, err := client.Put(ctx, "key", "value")
+		return err
+	})
+	if took := time.Since(begun); took > 30*time.Second {
+		t.Errorf("writable after %s", took)
+	}
+	t.Logf("writable after %s", time.Since(begun).Round(100*time.Millisecond))
+	(&archivedCluster{Rig: r, t: t, ctx: ctx}).archived()
 }
