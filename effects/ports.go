@@ -172,6 +172,8 @@ type Reviewer interface {
 	Inspect(changed, leads bool) states.Aside
 	// Start starts a review, unless one runs. Without an endpoint, it only copies to the archive.
 	Start(instance string, cluster uint64, endpoint string)
+	// NoteEarlier retries until the notices are stored.
+	NoteEarlier(c states.NoteEarlierData)
 }
 
 // Verifier verifies the archive of the cluster. All methods return at once.

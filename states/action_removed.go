@@ -40,7 +40,8 @@ func (t *turn) runRemoved() verdict {
 // reportExpelled reports a server that keeps being told of its removal. The report also stands for
 // the moment that it runs between two exits: its data may have writes that clients cannot read.
 func (t *turn) reportExpelled(v *verdict) {
-	if t.Process.Exits > 1 && t.Process.Reason == ExitRemoved && !t.Local().Serves() {
+	told := t.Process.Reason == ExitRemoved || t.Process.Running == Yes && t.removed() == Yes
+	if t.Process.Exits > 1 && told && !t.Local().Serves() {
 		v.report(RemovalNotConfirmed, "etcd ends because something answers with status 403 at the address of a peer: check for a proxy between the members, another server at the address of a member that is down, or a member that was started with --force-new-cluster")
 	}
 }

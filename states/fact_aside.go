@@ -11,6 +11,7 @@ type Aside struct {
 	Directories []AsideData // on this instance, the oldest first
 	Archived    []string    // names in the archive that no operator has dismissed; only the leader reads them
 	Added       time.Time   // when the daemon has last found a new directory
+	Noted       uint64      // the cluster of the last [NoteEarlierData]
 	Reviewing   bool
 	Comparing   bool   // the present review needs the server of this instance
 	Error       string // why the last review failed; empty if it did not

@@ -184,6 +184,7 @@ type Peer struct {
 type Join struct {
 	Owner   string    // instance that holds the lock; empty if it is free or unknown
 	Held    time.Time // when this instance last acquired or renewed the lock; zero if it does not hold it
+	Refused time.Time // when it last found the lock held by another instance
 	Added   uint64    // ID of the member that this daemon has added for itself; 0 if none
 	AddedAt time.Time // an older member list cannot contain that member
 }

@@ -80,6 +80,13 @@ type ReviewData struct {
 	CopyOnly bool // the server of this instance cannot be asked any more
 }
 
+// NoteEarlierData leaves a notice for what the archive has of earlier clusters, and this one may lack:
+// copies of data that was set aside.
+type NoteEarlierData struct {
+	Cluster uint64
+	Folders bool // and their histories, because this cluster has begun empty
+}
+
 // ForgetSetAside is the former name of [ReviewData].
 //
 // Deprecated: use [ReviewData].
@@ -242,7 +249,7 @@ type RevokePeers struct{ Addresses []string }
 // Commands returns a zero value of every command, with which tests check that each is handled everywhere.
 func Commands() []Command {
 	return []Command{
-		StartEtcd{}, StopEtcd{}, SetAsideData{}, ReviewData{}, RecordJoined{}, UseKey{}, StartArchive{}, StopArchive{}, FinishArchive{}, VerifyArchive{}, RestoreData{},
+		StartEtcd{}, StopEtcd{}, SetAsideData{}, ReviewData{}, NoteEarlierData{}, RecordJoined{}, UseKey{}, StartArchive{}, StopArchive{}, FinishArchive{}, VerifyArchive{}, RestoreData{},
 		HoldJoinLock{}, ReleaseJoinLock{}, AddMember{}, UpdateMember{}, PromoteMember{}, RemoveMember{}, MoveLeader{}, HoldUpgradeLock{}, ReleaseUpgradeLock{}, HaltUpgrade{}, StopForUpgrade{}, AdvanceLog{}, Compact{}, Defragment{}, Disarm{}, CompareData{}, RecordHistory{},
 		CreateClaim{}, UpdateClaim{}, PublishDNS{},
 		HookHeartbeat{}, CompleteHook{}, ReplaceInstance{},
@@ -250,17 +257,18 @@ func Commands() []Command {
 	}
 }
 
-func (StartEtcd) Lane() Lane     { return LaneProcess }
-func (StopEtcd) Lane() Lane      { return LaneProcess }
-func (SetAsideData) Lane() Lane  { return LaneProcess }
-func (ReviewData) Lane() Lane    { return LaneProcess }
-func (RecordJoined) Lane() Lane  { return LaneProcess }
-func (UseKey) Lane() Lane        { return LaneProcess }
-func (StartArchive) Lane() Lane  { return LaneProcess }
-func (StopArchive) Lane() Lane   { return LaneProcess }
-func (VerifyArchive) Lane() Lane { return LaneProcess }
-func (FinishArchive) Lane() Lane { return LaneProcess }
-func (RestoreData) Lane() Lane   { return LaneProcess }
+func (StartEtcd) Lane() Lane       { return LaneProcess }
+func (StopEtcd) Lane() Lane        { return LaneProcess }
+func (SetAsideData) Lane() Lane    { return LaneProcess }
+func (ReviewData) Lane() Lane      { return LaneProcess }
+func (NoteEarlierData) Lane() Lane { return LaneProcess }
+func (RecordJoined) Lane() Lane    { return LaneProcess }
+func (UseKey) Lane() Lane          { return LaneProcess }
+func (StartArchive) Lane() Lane    { return LaneProcess }
+func (StopArchive) Lane() Lane     { return LaneProcess }
+func (VerifyArchive) Lane() Lane   { return LaneProcess }
+func (FinishArchive) Lane() Lane   { return LaneProcess }
+func (RestoreData) Lane() Lane     { return LaneProcess }
 
 func (HoldJoinLock) Lane() Lane       { return LaneCluster }
 func (ReleaseJoinLock) Lane() Lane    { return LaneCluster }
@@ -318,6 +326,7 @@ func (c ReviewData) String() string {
 	}
 	return "review the data that was set aside"
 }
+func (NoteEarlierData) String() string { return "look for data of earlier clusters in the archive" }
 func (RecordJoined) String() string    { return "record that this member is a voter" }
 func (c UseKey) String() string        { return "use the authority key " + c.Key }
 func (StartArchive) String() string    { return "start archiving the cluster" }

@@ -29,6 +29,7 @@ var duties = []duty{
 	{(*turn).recoverCluster, []State{Running, Upgrading}},
 	{(*turn).updateIngress, beforeLeaving},
 	{(*turn).reviewData, []State{Running, LeadingHousekeeping, Leaving}},
+	{(*turn).noteEarlierData, []State{LeadingHousekeeping}},
 	{do: (*turn).reportKept},
 	{do: (*turn).reportWarning},
 	{do: (*turn).reportSettings},

@@ -28,6 +28,8 @@ func refused(o *Observation, s State, c Command) string {
 			return unless(o.Ending.Terminating == Yes && o.Archive.Configured, "the instance stays, or there is no archive")
 		}
 		return unless(o.Cluster.Local.Serves() && o.Cluster.Known == Yes && o.Cluster.ID == o.Disk.Cluster, "not a voter: the old data may still be needed")
+	case NoteEarlierData:
+		return unless(s == LeadingHousekeeping && o.Archive.Running && c.Cluster == o.Cluster.ID, "it does not archive that cluster")
 	case RecordJoined:
 		return unless(isVoter(o) || s == Leaving && o.Disk.Joined && o.Cluster.Known == Yes, "not a voter")
 	case StartArchive:

@@ -11,14 +11,15 @@ const stalePeers = 3 * time.Second
 
 // silentPeer names a running instance of the group that has recently neither answered nor refused a
 // connection. An instance that only does not answer may be a member of a cluster to which this one
-// belonged, and beside which it must not form a new one.
+// belonged, and beside which it must not form a new one. One that the group has marked unhealthy is
+// given up: it is terminated only after its replacement is in service, which needs a cluster.
 func (t *turn) silentPeer() string {
 	if t.Now.Sub(t.Polled) > stalePeers {
 		return "checking the peers"
 	}
 	for i := range t.Group.Instances {
 		in := &t.Group.Instances[i]
-		if !in.InGroup || in.State != InstanceRunning || in.ID == t.Self.ID {
+		if !in.InGroup || in.Unhealthy || in.State != InstanceRunning || in.ID == t.Self.ID {
 			continue
 		}
 		if !slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID && p.Answers != Unknown }) {

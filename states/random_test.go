@@ -441,7 +441,7 @@ func (r *generator) claim(now time.Time) Claim {
 		c.Foreign, c.Damaged = "it says hello", r.yes()
 		return c
 	}
-	c.Record = ClaimRecord{State: ClaimState(r.n(2)), Token: pick(r, "releaseetcd-1", "releaseetcd-2")}
+	c.Record = ClaimRecord{State: ClaimState(r.n(2)), Token: pick(r, "releaseetcd-1", "releaseetcd-2"+automatic)}
 	if c.Record.State == ClaimFormed {
 		c.Record.ClusterID = uint64(7 + r.n(2))
 	}

@@ -131,10 +131,10 @@ func (t *turn) newClaim() ClaimRecord {
 // terminated.
 func (t *turn) claimAfterLoss() ClaimRecord {
 	old, next := &t.Claim.Record, t.newClaim()
+	next.Token += automatic
 	if t.neverFormed() {
 		return next
 	}
-	next.Token += automatic
 	lost, from := old.Cluster(t.PeerTLS, t.PeerPort), old.Restore
 	from.Kept = false // the instance that had the data is terminated
 	if from.Cluster == 0 {

@@ -127,6 +127,9 @@ func (t *turn) addSelf(v *verdict, minor MinorVersion) {
 		v.commands = []Command{AddMember{Address: t.Self.Address, Learner: true, Unlocked: true, Plain: t.joinEncryption(minor).PlainPeers()}}
 	case t.Join.Owner != "" && t.Join.Owner != t.Self.ID:
 		v.why = "waiting for the join lock held by " + t.Join.Owner
+		if t.Now.Sub(t.Join.Refused) < medium { // each attempt is a write to the cluster
+			v.commands = nil
+		}
 	case t.Now.Sub(t.Join.Held) >= joinLockTTL: // never held, or expired while the daemon was paused
 		v.why = "acquiring the join lock"
 	case t.Cluster.At.Before(t.Join.Held):
@@ -219,7 +222,7 @@ func (t *turn) initialCluster() []ClaimMember {
 
 // joinRunning handles a running server: once its member is listed as a learner, it requests the promotion.
 func (t *turn) joinRunning() verdict {
-	v := verdict{needs: joinNeeds(), commands: t.renewJoinLock()}
+	v := verdict{needs: joinNeeds(), commands: t.keepJoinLock()}
 	local := t.Local()
 	me, listed := t.Cluster.Member(local.MemberID)
 	switch {
@@ -277,7 +280,7 @@ func (t *turn) missedPublishAck() bool {
 
 // joinStopped handles data whose server ended before its member became a voter.
 func (t *turn) joinStopped() verdict {
-	v := verdict{needs: joinNeeds(), commands: t.renewJoinLock()}
+	v := verdict{needs: joinNeeds(), commands: t.keepJoinLock()}
 	switch t.Process.Reason {
 	case ExitRemoved:
 		removed := t.runRemoved()
@@ -297,4 +300,13 @@ func (t *turn) joinStopped() verdict {
 		}
 	}
 	return v
+}
+
+// keepJoinLock renews the lock of a member that was added, unless it was removed since. Others must
+// be able to join then, which also shows that they have no data that it could regroup with.
+func (t *turn) keepJoinLock() []Command {
+	if t.Disk.Member != 0 && t.Cluster.At.After(t.Join.AddedAt) && t.removed() == Yes {
+		return nil
+	}
+	return t.renewJoinLock()
 }

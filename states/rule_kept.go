@@ -24,6 +24,16 @@ func (t *turn) reviewData(v *verdict) {
 	}
 }
 
+// noteEarlierData tells an operator of data that a cluster may lack which no operator has confirmed.
+// A copy in the archive was harmless only while its own cluster continued. And a cluster whose claim
+// was never closed may have served, and archived, while its leader could not reach Route53.
+func (t *turn) noteEarlierData(v *verdict) {
+	r := &t.Claim.Record
+	if t.Archive.Running && t.Aside.Noted != t.Cluster.ID && r.isAutomatic() && t.claimIsOurs() {
+		v.commands = append(v.commands, NoteEarlierData{Cluster: t.Cluster.ID, Folders: len(r.Replaced) == 0})
+	}
+}
+
 // reportKept reports data that may have writes the cluster lacks, until an operator deletes it.
 func (t *turn) reportKept(v *verdict) {
 	a := &t.Aside

@@ -90,6 +90,7 @@ func (t *turn) handOver() (verdict, bool) {
 		return v, false
 	case local.Answers != Yes || t.Cluster.Known != Yes:
 		v.why = "instance is being terminated, but the cluster does not answer: keeping etcd running"
+		v.needs.Peers = slow // it may have been removed while it was cut off, and all members that it knew replaced
 	case !listed:
 		return v, false // it has left
 	case t.Cluster.Asked.Before(t.entered):

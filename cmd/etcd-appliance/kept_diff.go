@@ -92,6 +92,9 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 		return c.Directory(ctx, d.dir.AsidePath(*item.local))
 	}
 	object, err := d.store.Get(ctx, archive.CopyName(item.notice, true))
+	if errors.Is(err, archive.ErrNotFound) { // it was reported only later
+		object, err = d.store.Get(ctx, archive.CopyName(item.notice, false))
+	}
 	if errors.Is(err, archive.ErrNotFound) {
 		return d.compareFolder(ctx, c, item.notice)
 	}

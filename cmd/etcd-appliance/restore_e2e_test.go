@@ -61,7 +61,7 @@ func (c *archivedCluster) put(from, until int) {
 		if c.ctx.Err() != nil {
 			c.t.Fatal(err)
 		}
-		if err == nil {
+		if err == nil && client != nil {
 			n++
 		}
 	}

@@ -82,6 +82,34 @@ func noteFolders(ctx context.Context, store Store, folders []passed) error {
 	return nil
 }
 
+// NoteEarlier stores notices for the unreported copies of other clusters, whose names end with the
+// ID of their cluster, and if asked for the folders of other clusters.
+func NoteEarlier(ctx context.Context, store Store, cluster uint64, withFolders bool) error {
+	copies, err := store.List(ctx, copiesDir, "", "")
+	var folders []string
+	if err == nil && withFolders {
+		folders, err = store.Folders(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	var earlier []passed
+	for _, o := range copies {
+		name, isCopy := strings.CutSuffix(strings.TrimPrefix(o.Name, copiesDir), copySuffix)
+		if isCopy && !strings.HasSuffix(name, ClusterID(cluster)) {
+			earlier = append(earlier, passed{name, errReplaced})
+		}
+	}
+	for _, folder := range folders {
+		if clusterOf(folder) != ClusterID(cluster) {
+			earlier = append(earlier, passed{folder, errReplaced})
+		}
+	}
+	return noteFolders(ctx, store, earlier)
+}
+
+var errReplaced = errors.New("the daemons have replaced its cluster")
+
 func createIfAbsent(ctx context.Context, store Store, name string, content Content) error {
 	if err := store.Create(ctx, name, content); !errors.Is(err, ErrExists) {
 		return err

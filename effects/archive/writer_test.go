@@ -771,3 +771,20 @@ func TestWriter_DoesNotYieldToItself(t *testing.T) {
 		}
 	})
 }
+
+func TestNoteEarlier_NotesWhatOtherClustersLeft(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		for _, name := range []string{
+			"set-aside/old-i-a-00000000000000c0.tar.zst", "set-aside/new-i-b-00000000000000c1.tar.zst",
+			"events/00000000000000c0/1.zst", "events/00000000000000c1-002/1.zst",
+		} {
+			b.store.objects[name] = nil
+		}
+		for withFolders, want := range [][]string{{"old-i-a-00000000000000c0"}, {"00000000000000c0", "old-i-a-00000000000000c0"}} {
+			if err := NoteEarlier(b.Context(), b.store, 0xc1, withFolders == 1); err != nil {
+				b.Error(err)
+			}
+			b.expectNotices(want...)
+		}
+	})
+}

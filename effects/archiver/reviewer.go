@@ -44,7 +44,8 @@ type Reviewer struct {
 	failing time.Time // since when every review has failed
 	stop    func()    // of the present review
 	reading bool
-	readAt  time.Time // when the notices are read next
+	readAt  time.Time              // when the notices are read next
+	earlier states.NoteEarlierData // is done before that; zero: nothing is to do
 }
 
 // NewReviewer returns a reviewer that does nothing yet.
@@ -67,22 +68,38 @@ func (r *Reviewer) Inspect(changed, leads bool) states.Aside {
 		r.readAt = time.Time{}
 	} else if r.ports.Archived && !r.reading && !now.Before(r.readAt) {
 		r.reading = true
-		r.ports.Beside(r.readNotices)
+		earlier := r.earlier
+		r.ports.Beside(func(ctx context.Context) { r.readNotices(ctx, earlier) })
 	}
 	return r.facts
 }
 
-func (r *Reviewer) readNotices(ctx context.Context) {
+// NoteEarlier makes the next read store the notices first.
+func (r *Reviewer) NoteEarlier(c states.NoteEarlierData) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.facts.Noted, r.earlier, r.readAt = c.Cluster, c, time.Time{}
+}
+
+func (r *Reviewer) readNotices(ctx context.Context, earlier states.NoteEarlierData) {
+	var failed error
+	if earlier.Cluster != 0 {
+		failed = archive.NoteEarlier(ctx, r.ports.Store, earlier.Cluster, earlier.Folders)
+	}
 	names, err := archive.Notices(ctx, r.ports.Store)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.reading, r.readAt = false, r.ports.Clock.Now().Add(noticesAfter)
+	if failed == nil && r.earlier == earlier {
+		r.earlier = states.NoteEarlierData{}
+	}
 	if err == nil { // the writer reports an archive that cannot be reached
 		r.facts.Archived = names
 	}
-	if len(names) > 0 {
-		r.readAt = r.ports.Clock.Now().Add(dismissAfter)
+	pause := noticesAfter
+	if len(r.facts.Archived) > 0 || r.earlier.Cluster != 0 {
+		pause = dismissAfter
 	}
+	r.reading, r.readAt = false, r.ports.Clock.Now().Add(pause)
 }
 
 // Start reviews all directories, unless a review runs or has failed a moment ago. Without an
@@ -180,7 +197,11 @@ func (r *review) compare(ctx context.Context, d states.AsideData) (archive.Findi
 }
 
 func (r *review) copy(ctx context.Context, d states.AsideData, reported bool) (object string, err error) {
-	object = archive.CopyName(d.Name+"-"+r.instance, reported)
+	name := d.Name + "-" + r.instance
+	if !reported {
+		name += "-" + archive.ClusterID(r.cluster)
+	}
+	object = archive.CopyName(name, reported)
 	if err := archive.StoreCopy(ctx, &r.Config, object, func(to io.Writer) error { return r.Aside.Pack(d, to) }); err != nil {
 		return "", fmt.Errorf("copy it to the archive: %w", err)
 	}

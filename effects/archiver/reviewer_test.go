@@ -87,7 +87,7 @@ func TestReviewer_DeletesOnlyWithProof(t *testing.T) {
 		"redundant":                      {withArchive: "deleted: in the cluster", andWithout: "deleted: in the cluster"},
 		"redundant, forced":              {data: states.AsideData{Kept: true}, withArchive: "kept true, reported false", andWithout: "kept true, reported false"},
 		"has a write":                    {finding: missing, withArchive: copied, andWithout: reported},
-		"unreadable":                     {finding: unknown, withArchive: "copied to set-aside/old-i-a.tar.zst; deleted: in the archive", andWithout: reported},
+		"unreadable":                     {finding: unknown, withArchive: "copied to set-aside/old-i-a-0000000000000007.tar.zst; deleted: in the archive", andWithout: reported},
 		"unreadable, forced":             {data: states.AsideData{Kept: true}, finding: unknown, withArchive: copied, andWithout: reported},
 		"unreadable, of another cluster": {data: states.AsideData{Cluster: 8}, finding: unknown, withArchive: copied, andWithout: reported},
 		"the cluster fails":              {clusterErr: failure, withArchive: untouched, andWithout: untouched},

@@ -95,8 +95,10 @@ func (p *process) writes(deletes bool) error {
 
 // Protect turns authentication on or off. The daemon has no user, so requests that need one are refused. The peer port needs none.
 func (c *Cluster) Protect(on bool) {
-	c.protected = on
-	c.auth++
+	if c.protected != on {
+		c.protected = on
+		c.auth++
+	}
 }
 
 // admits reports whether the server answers this request of a caller without a user.

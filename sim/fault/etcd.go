@@ -268,7 +268,14 @@ func drawVolume(f *Injector, s *plan.Random, e *plan.Fault) bool {
 }
 
 func enableAuth(f *Injector, _ *world.Node, e plan.Fault) {
-	if c := f.world.Served(); c != nil && f.begin(nil, e, func() { c.Protect(false) }) {
+	disable := func() {
+		for _, c := range f.world.Etcd.Clusters() {
+			for _, history := range c.Forks() { // one that was forced meanwhile has inherited it
+				history.Protect(false)
+			}
+		}
+	}
+	if c := f.world.Served(); c != nil && f.begin(nil, e, disable) {
 		c.Protect(true)
 	}
 }
