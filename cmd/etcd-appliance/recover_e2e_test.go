@@ -229,11 +229,12 @@ func (c *archivedCluster) write(ctx context.Context, writer int, acked *acknowle
 // upTo matches the revisions in the plan of the command.
 var upTo = regexp.MustCompile(`up to revision (\d+)`)
 
-// announced returns the last revision that the new cluster would have, according to the plan that the command prints at a desk.
-func (c *archivedCluster) announced() (last int64) {
+// announced returns the last revision that the new cluster would have, according to the plan that
+// the command prints.
+func (c *archivedCluster) announced(command func() *exec.Cmd) (last int64) {
 	c.t.Helper()
 	eventually(c.ctx, c.t, func() error {
-		out, err := c.atDesk("recover").CombinedOutput() // no answer is no
+		out, err := command().CombinedOutput() // no answer is no
 		if err != nil || !strings.Contains(string(out), "Nothing was changed.") {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
@@ -281,7 +282,13 @@ func TestRecover_WithoutOperator(t *testing.T) {
 				writers.Go(func() { c.write(writing, n, acked) })
 			}
 			begin := c.loseMajority(view, o.archive)
-			last := c.announced()
+			last := c.announced(func() *exec.Cmd {
+				if o.archive { // its etcd was restarted without a quorum, and only members may use the peer port
+					left, _ := view.Follower()
+					return c.on(&left, "recover")
+				}
+				return c.atDesk("recover")
+			})
 			if _, err := c.Wait(ctx, func(v *clusterview.View) error {
 				if slices.Contains(v.ClusterIDs(), view.ClusterIDs()[0]) {
 					return fmt.Errorf("cluster %x still runs", view.ClusterIDs()[0])
