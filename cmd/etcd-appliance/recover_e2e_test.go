@@ -165,7 +165,8 @@ func TestRecover_CountsInstancesAsLostThatAreNoLongerListed(t *testing.T) {
 	left := view.InService()[0]
 	for _, in := range view.InService()[1:] {
 		destroy(ctx, t, r, in)
-		c.Cloud.Do(func(c *awsfake.Cloud) { c.Disguise(in.ID, awsfake.Unlisted, time.Hour) })
+		// After an hour its terminating hook has timed out, so the group does not list it either.
+		c.Cloud.Do(func(c *awsfake.Cloud) { c.Disguise(in.ID, awsfake.Unlisted|awsfake.Ungrouped, time.Hour) })
 	}
 	c.recovers(func() *exec.Cmd { return c.on(&left, "recover", "--yes") })
 	c.expect(0, 100)
