@@ -15,6 +15,8 @@ type verdict struct {
 	lost     time.Time // see memory
 	alone    time.Time // see memory
 	forked   time.Time // see memory
+	dropped  time.Time // see memory
+	expelled bool      // see memory
 }
 
 func move(on Event, why string) verdict { return verdict{event: on, why: why} }

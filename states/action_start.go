@@ -63,7 +63,7 @@ func (t *turn) runStopped() verdict {
 	case t.Disk.State == DiskUnknown:
 		v.why = cmp.Or(t.Disk.Error, "checking the data directory")
 		v.report(DataUnreadable, v.why)
-	case p.Reason == ExitRemoved && t.Disk.State == DiskMember:
+	case t.exitReason() == ExitRemoved && t.Disk.State == DiskMember:
 		return t.runRemoved()
 	case p.Reason == ExitCorrupt || t.Disk.State == DiskBroken:
 		return t.runBroken()

@@ -196,6 +196,10 @@ func refusedStop(o *Observation, s State) string {
 		return ""
 	}
 	learner := slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Learner && (m.Name == o.Self.ID || m.Address == o.Self.Address) })
+	_, listed := o.Cluster.Member(o.Disk.Member)
+	if o.Cluster.Known == Yes && o.Disk.Member != 0 && !listed && !o.Cluster.Local.Serves() {
+		return ""
+	}
 	return unless(s == Joining && learner && o.Cluster.Local.Answers != Yes && !o.Cluster.Local.Restored.IsZero(), "it may be a voter, or may serve")
 }
 
@@ -481,7 +485,8 @@ func refusedUpgrade(o *Observation, s State, c Command) string {
 		ends := provenGone(&o.Group, lock.Owner) || gone(&o.Group, lock.Owner) && !serves && !c.Halted
 		member := slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Name == lock.Owner })
 		ends = ends || isCondemned(o, lock.Owner) && !member && !c.Halted
-		return unless(c.Lock == lock && (lock.Owner == o.Self.ID || s == LeadingHousekeeping && ends), "another's")
+		leads := s == LeadingHousekeeping || s == Leaving && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
+		return unless(c.Lock == lock && (lock.Owner == o.Self.ID || leads && ends), "another's")
 	case AdvanceLog:
 		return unless(s == Upgrading && mine && o.Disk.Snapshot <= u.Lock.Index, "snapshot is new enough")
 	case HaltUpgrade:

@@ -18,4 +18,6 @@ type memory struct {
 	lost     time.Time // since when the quorum cannot return; zero while it can, or if that does not matter
 	alone    time.Time // since when other servers may be the cluster; see watchForks
 	forked   time.Time // when they proved to be; zero if they did not, and once the data is away
+	dropped  time.Time // the start of the last server that was stopped because its member was removed
+	expelled bool      // the last turn has reported a removal that is not confirmed
 }

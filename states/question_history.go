@@ -120,16 +120,23 @@ func (t *turn) runsListed() bool {
 }
 
 // hasLostVoters reports whether a quorum may be outside a member list that does not continue the
-// recorded one. If any recorded voter is outside, it may have partners that the record lacks.
+// recorded one.
 func (t *turn) hasLostVoters() bool {
-	switch recorded := t.recordedVoters(); {
-	case t.Cluster.continuesVoters(recorded):
-		return false
-	case t.mayBeElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()):
+	recorded := t.recordedVoters()
+	return !t.Cluster.continuesVoters(recorded) && (t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()))
+}
+
+// mayContinueElsewhere reports whether these voters, or their successors, may be a quorum outside the
+// member list. If any of them is outside, it may have partners that an old list lacks.
+func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
+	if t.mayBeElsewhere(voters) {
 		return true
-	default:
-		return slices.ContainsFunc(recorded, t.isElsewhere) && (t.Group.Known != Yes || t.mayBeElsewhere(t.groupVoters()))
 	}
+	group := t.groupVoters()
+	if t.Disk.State == DiskEmpty { // it may be new, and then no quorum needs it
+		group = slices.DeleteFunc(group, func(v Voter) bool { return v.Instance == t.Self.ID })
+	}
+	return slices.ContainsFunc(voters, t.isElsewhere) && (t.Group.Known != Yes || t.mayBeElsewhere(group))
 }
 
 // rivalAge is how long the answer of a peer proves that it has its data: longer than two pauses
@@ -151,8 +158,12 @@ func (t *turn) hasRival() bool {
 	})
 }
 
+// answeredLately ignores answers from before the search began. Members that have left a moment ago
+// were a quorum of another list then.
 func (t *turn) answeredLately(instance string) bool {
-	return slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && t.Now.Sub(p.LastAt) < rivalAge })
+	return !t.alone.IsZero() && slices.ContainsFunc(t.Peers, func(p Peer) bool {
+		return p.InstanceID == instance && p.LastAt.After(t.alone) && t.Now.Sub(p.LastAt) < rivalAge
+	})
 }
 
 // hasVoter reports whether a member list has a voter: by ID, or by instance if the ID is unknown.
@@ -170,4 +181,19 @@ func hasInstance(members []Member, instance string) bool {
 // disk: it still has this member, or two of the voters that it knew.
 func (t *turn) isContinued() bool {
 	return t.removed() == No || t.Cluster.continuesVoters(t.recordedVoters())
+}
+
+// missesRemoval reports whether a server waits for a cluster that has removed its member. Only peers
+// that it knows tell it so: none if all were replaced meanwhile, or if it never received the data.
+func (t *turn) missesRemoval() bool {
+	waits := t.Local().Answers != Yes || t.Local().Leader == 0
+	return waits && t.Disk.Member != 0 && t.Now.Sub(t.Process.Started) > drainGrace && t.Cluster.At.After(t.Process.Started) && t.removed() == Yes
+}
+
+// exitReason returns why the server has ended. One that was stopped for its removal counts as told.
+func (t *turn) exitReason() ExitReason {
+	if t.Process.Reason == ExitStopped && !t.dropped.IsZero() && t.dropped.Equal(t.Process.Started) {
+		return ExitRemoved
+	}
+	return t.Process.Reason
 }

@@ -27,6 +27,9 @@ func (t *turn) cannotServe() string {
 	case t.State == Discovering || t.State == Bootstrapping || t.Cluster.Known == No || t.Disk.Joined && t.Cluster.Known != Yes:
 		return ""
 	}
+	if self, _ := t.Group.Instance(t.Self.ID); self.Unhealthy && !t.Disk.Joined { // the leader removes a learner that takes long
+		return "the group has marked this instance unhealthy"
+	}
 	if p := &t.Process; p.Exits >= failedStarts && (p.Running != Yes || t.Now.Sub(p.Started) < startTimeout) {
 		return fmt.Sprintf("etcd ended %d times in a row: %s", p.Exits, p.Detail)
 	}
@@ -85,6 +88,8 @@ func (t *turn) launchWaits() string {
 	n, _ := t.Cluster.Voters()
 	next, _ := t.nextUpgrade()
 	switch {
+	case t.Now.Sub(t.Cluster.Asked) > staleMembers: // it may have been removed while it hung
+		return "for the member to be a healthy voter"
 	case t.Cluster.Known != Yes || !listed || me.Learner || !me.Started() || !local.Serves() || me.Health != Yes:
 		return "for the member to be a healthy voter"
 	case t.DNS.Configured && !t.published(t.Self.Address) && t.inTheWay(t.recordName(), "A") == nil && (t.DNS.Known != Yes || t.claimIsOurs()) && t.Now.Sub(t.Group.Hook.Since) < publishTimeout:

@@ -111,7 +111,7 @@ func (t *turn) addSelf(v *verdict, minor MinorVersion) {
 		v.commands = t.releaseJoinLock()
 		return
 	}
-	if t.mayBeElsewhere(t.claimedVoters()) {
+	if t.mayContinueElsewhere(t.claimedVoters()) {
 		v.why, v.commands = "waiting: the member list lacks most members of the claim, which may still be the cluster", t.releaseJoinLock()
 		v.needs.Zone = slow
 		return
@@ -231,6 +231,8 @@ func (t *turn) joinRunning() verdict {
 	case t.missedPublishAck():
 		v.why = "etcd has the data but does not serve: restarting it"
 		v.commands = append(v.commands, StopEtcd{Why: "it missed its publish acknowledgement, which was in the snapshot"})
+	case t.wasDropped() && t.missesRemoval():
+		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why = "waiting for etcd to answer"
 		since := t.Now.Sub(t.Process.Started)
@@ -281,7 +283,7 @@ func (t *turn) missedPublishAck() bool {
 // joinStopped handles data whose server ended before its member became a voter.
 func (t *turn) joinStopped() verdict {
 	v := verdict{needs: joinNeeds(), commands: t.keepJoinLock()}
-	switch t.Process.Reason {
+	switch t.exitReason() {
 	case ExitRemoved:
 		removed := t.runRemoved()
 		removed.commands = append(v.commands, removed.commands...)
@@ -305,8 +307,13 @@ func (t *turn) joinStopped() verdict {
 // keepJoinLock renews the lock of a member that was added, unless it was removed since. Others must
 // be able to join then, which also shows that they have no data that it could regroup with.
 func (t *turn) keepJoinLock() []Command {
-	if t.Disk.Member != 0 && t.Cluster.At.After(t.Join.AddedAt) && t.removed() == Yes {
+	if t.wasDropped() {
 		return nil
 	}
 	return t.renewJoinLock()
+}
+
+// wasDropped reports whether the member that was added for this instance was removed again.
+func (t *turn) wasDropped() bool {
+	return t.Disk.Member != 0 && t.Cluster.At.After(t.Join.AddedAt) && t.removed() == Yes
 }

@@ -90,7 +90,6 @@ func (t *turn) handOver() (verdict, bool) {
 		return v, false
 	case local.Answers != Yes || t.Cluster.Known != Yes:
 		v.why = "instance is being terminated, but the cluster does not answer: keeping etcd running"
-		v.needs.Peers = slow // it may have been removed while it was cut off, and all members that it knew replaced
 	case !listed:
 		return v, false // it has left
 	case t.Cluster.Asked.Before(t.entered):
@@ -102,11 +101,8 @@ func (t *turn) handOver() (verdict, bool) {
 	case !me.Learner && !t.Cluster.canRemove(me.ID):
 		v.why = "instance is being terminated, but the other members have no quorum without it: keeping etcd running"
 		v.report(TerminationUnsafe, v.why)
-		if u := &t.Cluster.Upgrade; local.Leader == me.ID && u.Known == Yes && u.Lock.Owner == "" {
-			// Only the leader removes members, and no instance can join before the terminated ones are removed.
-			if removing := t.removeTerminated(&v); removing != "" {
-				v.why = "leader: " + removing
-			}
+		if local.Leader == me.ID {
+			t.makeRoom(&v)
 		}
 	case !me.Learner && t.withdrawFromDNS(&v):
 		return v, true
@@ -119,6 +115,21 @@ func (t *turn) handOver() (verdict, bool) {
 		return v, true
 	}
 	return v, t.Ending.Shutdown != Yes
+}
+
+// makeRoom is the housekeeping of a leader that cannot leave before others have joined. No instance
+// can join while terminated ones are members, or hold the upgrade lock.
+func (t *turn) makeRoom(v *verdict) {
+	switch u := &t.Cluster.Upgrade; {
+	case u.Known != Yes:
+	case u.Lock.Owner == "":
+		if removing := t.removeTerminated(v); removing != "" {
+			v.why = "leader: " + removing
+		}
+	case t.Group.Terminated(u.Lock.Owner) == Yes:
+		v.why = fmt.Sprintf("leader: releasing the upgrade lock of %s: instance terminated", u.Lock.Owner)
+		v.commands = append(v.commands, ReleaseUpgradeLock{Lock: u.Lock, Why: "instance terminated"})
+	}
 }
 
 func (t *turn) moveLeadership(v verdict, next *Member) verdict {

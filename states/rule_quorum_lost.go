@@ -102,6 +102,7 @@ func (t *turn) reportQuorumLoss(v *verdict) {
 	default:
 		v.report(QuorumLost, t.quorumLossText())
 		atMost(&v.needs.Group, restGroup) // which members are terminated
+		atMost(&v.needs.Peers, slow)      // the cluster may have removed this member, and replaced all that it knew
 	}
 }
 

@@ -14,6 +14,8 @@ func (t *turn) run() verdict {
 	switch {
 	case local.Protected:
 		v.why = "etcd requires a user: authentication is enabled"
+	case !t.Process.Stopping && t.missesRemoval():
+		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast
 	case local.Learner:

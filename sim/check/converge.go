@@ -135,7 +135,7 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	case cluster.Undecided():
 		return noMajorityAgrees, "faults left members with different data, and no majority"
 	case c.forcedAmongEmpty(cluster):
-		return emptyOrDown, "a member was forced, and instances without data look like a majority that is down"
+		return emptyOrDown, "a member was forced, and instances without readable data look like a majority that is down"
 	}
 	return nil, ""
 }
@@ -144,18 +144,20 @@ func isForcedMember(n *world.Node, cluster *etcdfake.Cluster) bool {
 	return !n.Terminated && !n.Hung && n.Etcd.WasForcedInto(cluster)
 }
 
-// forcedAmongEmpty reports whether an instance without data sees a quorum of other instances outside
-// a forced history. It cannot know that they are no quorum of the data.
+// forcedAmongEmpty reports whether the instances outside a forced history look like a quorum of
+// another one, although some have no readable data. One with an empty disk does not count itself.
 func (c *Checker) forcedAmongEmpty(cluster *etcdfake.Cluster) bool {
-	forced, outside, empty := false, 0, false
+	forced, outside, empty, damaged := false, 0, false, false
 	for _, n := range c.world.Running() {
 		forced = forced || isForcedMember(n, cluster)
 		if !slices.ContainsFunc(cluster.Members(), func(m states.Member) bool { return m.Key() == n.ID }) {
 			outside++
 			empty = empty || n.Etcd.DiskState() != states.DiskMember
+			damaged = damaged || n.DataDamaged && !n.Etcd.IsForced()
 		}
 	}
-	return forced && empty && outside > states.Quorum(c.world.Plan.Nodes)
+	quorum := states.Quorum(c.world.Plan.Nodes)
+	return forced && (empty && outside > quorum || damaged && outside >= quorum)
 }
 
 // claimLost says why no cluster may ever form: before the first one served, an instance ended that the claim can name, or lost its data.

@@ -36,7 +36,7 @@ var (
 	noTimeToArchive        = newExcuse("C11", "the daemon was asked to stop, or has tried to archive for five minutes")
 	majorityOfDataLost     = newExcuse("L1", "faults have left less than a majority of the data")
 	noMajorityAgrees       = newExcuse("L1", "faults have left members with different data, and no majority")
-	emptyOrDown            = newExcuse("L1", "a member was forced, and instances without data look like a majority that is down")
+	emptyOrDown            = newExcuse("L1", "a member was forced, and instances without readable data look like a majority that is down")
 	lostBeforeForming      = newExcuse("L1", "faults have destroyed data before the cluster had formed")
 	foreignDataWaits       = newExcuse("L4", "the data is that of another instance or was replaced by hand, and there is no quorum")
 	lastMemberTerminated   = newExcuse("L7", "the last member was terminated too, so a new cluster may form")

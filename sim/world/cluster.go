@@ -30,7 +30,18 @@ func (w *World) Served() *etcdfake.Cluster {
 			return c
 		}
 	}
-	return cmp.Or(last.Forced(), last)
+	return cmp.Or(last.Forced(), w.forcedOnDisk(last), last)
+}
+
+// forcedOnDisk returns the newest forced history whose forced member still has its data, although it
+// does not serve at this moment; nil if there is none.
+func (w *World) forcedOnDisk(origin *etcdfake.Cluster) *etcdfake.Cluster {
+	for _, c := range slices.Backward(origin.Forks()) {
+		if slices.ContainsFunc(w.Nodes, func(n *Node) bool { return !n.Terminated && n.Etcd.WasForcedInto(c) }) {
+			return c
+		}
+	}
+	return nil
 }
 
 // holdsMost reports whether most voters of a history have its data.
