@@ -124,8 +124,11 @@ func TestDatabase_IsWritableAfterOneDelete(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	leader, _ := view.Leader()
 	eventually(ctx, t, func() error {
+		leader, found := r.Latest().Leader() // only the leader reports it, and the load can cause an election
+		if !found {
+			return errors.New("no leader")
+		}
 		_, v, err := survey(ctx, &leader)
 		if err == nil && !strings.Contains(fmt.Sprint(v.Here.Reports), "delete keys") {
 			err = fmt.Errorf("no advice to delete keys: %v", v.Here.Reports)
