@@ -16,6 +16,7 @@ type verdict struct {
 	alone    time.Time // see memory
 	forked   time.Time // see memory
 	dropped  time.Time // see memory
+	unforced time.Time // see memory
 	expelled bool      // see memory
 }
 

@@ -153,7 +153,9 @@ type Local struct {
 }
 
 // Serves reports whether the server answers, is a voter, and knows a leader.
-func (l *Local) Serves() bool { return l.Answers == Yes && l.Leader != 0 && !l.Learner }
+func (l *Local) Serves() bool { return l.hasLeader() && !l.Learner }
+
+func (l *Local) hasLeader() bool { return l.Answers == Yes && l.Leader != 0 }
 
 // Peer is the answer of another instance on its peer port (GET /members and /version, which need
 // neither quorum nor authentication in any etcd since 2.3).

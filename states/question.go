@@ -19,5 +19,7 @@ type memory struct {
 	alone    time.Time // since when other servers may be the cluster; see watchForks
 	forked   time.Time // when they proved to be; zero if they did not, and once the data is away
 	dropped  time.Time // the start of the last server that was stopped because its member was removed
+	unforced time.Time // the start of the last server that was shown not to be forced
+	led      time.Time // when the server last had a leader
 	expelled bool      // the last turn has reported a removal that is not confirmed
 }

@@ -59,7 +59,7 @@ func (t *turn) mayEndWithGroup() bool {
 func (t *turn) mustRestart() bool {
 	reason := t.Process.Reason
 	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() &&
-		(reason != ExitRemoved || t.removed() == No) && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
+		(reason != ExitRemoved || t.removed() != Yes) && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
 }
 
 // terminationUnclear reports whether the operating system may have stopped the daemon because the

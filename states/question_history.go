@@ -108,9 +108,18 @@ func (t *turn) mayBeElsewhere(voters VoterSet) bool { return voters.IsQuorum(t.i
 // that it knew may still be the cluster. Until that is settled it neither publishes nor archives.
 func (t *turn) suspectsFork() bool {
 	if t.suspects == Unknown {
-		t.suspects = Is(t.runsListed() && t.hasLostVoters())
+		t.suspects = Is(t.runsListed() && !t.isUnforced() && t.hasLostVoters())
 	}
 	return t.suspects == Yes
+}
+
+// isUnforced reports whether the running server has shown a list that continues the recorded one.
+// Only a start can force it, so whatever it has lost since was removed by a quorum.
+func (t *turn) isUnforced() bool {
+	if !t.unforced.IsZero() && t.unforced.Equal(t.Process.Started) {
+		return true
+	}
+	return t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(t.recordedVoters())
 }
 
 // runsListed reports whether the member list is that of the server of this instance.
@@ -186,8 +195,8 @@ func (t *turn) isContinued() bool {
 // missesRemoval reports whether a server waits for a cluster that has removed its member. Only peers
 // that it knows tell it so: none if all were replaced meanwhile, or if it never received the data.
 func (t *turn) missesRemoval() bool {
-	waits := t.Local().Answers != Yes || t.Local().Leader == 0
-	return waits && t.Disk.Member != 0 && t.Now.Sub(t.Process.Started) > drainGrace && t.Cluster.At.After(t.Process.Started) && t.removed() == Yes
+	waits := !t.Local().hasLeader() && t.Now.Sub(later(t.Process.Started, t.led)) > drainGrace
+	return waits && t.Disk.Member != 0 && t.Cluster.At.After(t.Process.Started) && t.removed() == Yes
 }
 
 // exitReason returns why the server has ended. One that was stopped for its removal counts as told.

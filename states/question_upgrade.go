@@ -240,7 +240,7 @@ func (t *turn) wantedByAllSince() time.Time {
 	return later(t.wantedSince(), t.WantedSince.Add(t.WantedWithin))
 }
 
-// upgradeBlocked returns why the upgrade must wait: stale facts, a terminated member, or [Cluster.UpgradeBlocked].
+// upgradeBlocked returns why the upgrade must wait: stale facts, a member that goes, or [Cluster.UpgradeBlocked].
 func (t *turn) upgradeBlocked(lock *UpgradeLock) string {
 	switch {
 	case t.Group.Known != Yes || t.Now.Sub(t.Group.At) > staleGroup:
@@ -249,8 +249,12 @@ func (t *turn) upgradeBlocked(lock *UpgradeLock) string {
 		return "checking the other members"
 	}
 	for i := range t.Cluster.Members {
-		if m := &t.Cluster.Members[i]; m.Health != Yes && t.Group.Terminated(m.Key()) == Yes {
+		m := &t.Cluster.Members[i]
+		if m.Health != Yes && t.Group.Terminated(m.Key()) == Yes {
 			return fmt.Sprintf("waiting for the leader to remove %s: instance terminated", m.Key())
+		}
+		if in, ok := t.Group.Instance(m.Key()); ok && in.Leaving && m.Health == Yes { // it counts on this server when it removes itself
+			return fmt.Sprintf("waiting for %s to leave: instance is being terminated", m.Key())
 		}
 	}
 	return t.Cluster.UpgradeBlocked(lock, t.Group.Desired)

@@ -8,6 +8,9 @@ import (
 // watchForks makes this member give way if other servers are the cluster. It looks for them at once
 // if it suspects a fork, and otherwise once an instance of the group has been no member for long.
 func (t *turn) watchForks(v *verdict) {
+	if t.isUnforced() {
+		v.unforced = t.Process.Started
+	}
 	if !t.suspectsFork() && !(t.State == LeadingHousekeeping && t.runsListed() && t.lacksInstance()) {
 		return
 	}

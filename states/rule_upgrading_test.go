@@ -29,6 +29,7 @@ func TestStopOldServer_OnlyIfConditionsHold(t *testing.T) {
 		{"members checked in another state", []string{"tick 1ms", "state Upgrading"}, waits},
 		{"members checked before the lock was acquired", []string{"lock free", "tick 1ms", "lock i-a 3.6 to 3.7"}, waits},
 		{"another member unhealthy", []string{"members 7 at 3.6 leader i-b: i-a 3.6.16, i-b 3.6.16, i-c unhealthy 1s"}, returns},
+		{"another member about to leave", []string{"group desired 3: i-a running, i-b running, i-c leaving"}, returns},
 		{"running version wanted again", []string{"wants 3.6"}, returns},
 		{"upgrade halted by another instance", []string{"halted i-b 3.6 to 3.7"}, returns},
 		{"another patch installed since", []string{"wants 3.6", "lock i-a 3.6 to 3.6.17", "installed 3.6.18", "tick 1s", "fresh"}, returns},

@@ -60,8 +60,22 @@ func withSnapshots(ctx context.Context, store Store, prefix string) (list []*His
 			list = append(list, &History{Folder: folder, Snapshots: snapshots})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b *History) int { return a.begin().Compare(b.begin()) })
+	sortHistories(list)
 	return list, nil
+}
+
+// sortHistories orders histories by their beginning. The folders of one cluster are ordered by their
+// numbers, because the clock of a writer can be wrong.
+func sortHistories(list []*History) {
+	slices.SortFunc(list, func(a, b *History) int { return strings.Compare(a.Folder, b.Folder) })
+	begins := map[*History]time.Time{}
+	for i, h := range list {
+		begins[h] = h.begin()
+		if i > 0 && clusterOf(list[i-1].Folder) == clusterOf(h.Folder) && begins[list[i-1]].After(h.begin()) {
+			begins[h] = begins[list[i-1]]
+		}
+	}
+	slices.SortStableFunc(list, func(a, b *History) int { return begins[a].Compare(begins[b]) })
 }
 
 // Clusters returns the IDs of the archived clusters, in the order in which their archives begin.

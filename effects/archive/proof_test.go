@@ -241,6 +241,23 @@ func TestWriter_BeginsNewFolderIfNothingIsLeftToCompare(t *testing.T) {
 	})
 }
 
+func TestPlan_TakesLastFolderOfClusterIfClockWasSetBack(t *testing.T) {
+	store, now := &memory{objects: map[string][]byte{}}, time.Now()
+	for folder, at := range map[string]time.Time{
+		"00000000000000c2":     now.Add(-time.Hour),
+		"00000000000000c1":     now,
+		"00000000000000c1-002": now.Add(-2 * time.Hour),
+	} {
+		store.objects[snapshotName(keptDir, folder, 1, at)] = nil
+	}
+	if folder, _, err := choose(t.Context(), store, Target{Cluster: "00000000000000c1"}); folder != "00000000000000c1-002" {
+		t.Errorf("it takes folder %q: %v", folder, err)
+	}
+	if clusters, err := Clusters(t.Context(), store); fmt.Sprintf("%x", clusters) != "[c2 c1 c1]" {
+		t.Errorf("the clusters are in the order %x: %v", clusters, err)
+	}
+}
+
 // Before 3.5.18, etcd has no record of a deletion that was the last change before a compaction.
 func TestWriter_ContinuesAfterCompactedDeletion(t *testing.T) {
 	inBubble(t, func(b *bench) {

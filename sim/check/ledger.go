@@ -86,8 +86,8 @@ func keptLastCopy(c *Command) error {
 	return nil
 }
 
-// reportsMissingWrites is S13. A copy on an instance must be reported by that instance, and one in
-// the archive by any.
+// reportsMissingWrites is S13. Each write that the cluster lacks must be in a copy that is reported:
+// one on an instance by that instance, and one in the archive by any.
 func reportsMissingWrites(q *Quiet) error {
 	cluster, book := q.world.Served(), &q.world.Ledger
 	if cluster == nil || !cluster.HasQuorum() {
@@ -95,8 +95,10 @@ func reportsMissingWrites(q *Quiet) error {
 	}
 	content := cluster.Content()
 	v2, v3 := ledger.Parse(content.V2), ledger.Parse(content.V3)
-	for _, d := range q.check.copies() {
-		if book.Contains(v2, d.head) || book.Contains(v3, d.head) || q.reports(d) {
+	copies := q.check.copies()
+	for _, d := range copies {
+		reported := slices.ContainsFunc(copies, func(other dataCopy) bool { return book.Contains(other.head, d.head) && q.reports(other) })
+		if book.Contains(v2, d.head) || book.Contains(v3, d.head) || reported {
 			continue
 		}
 		if !q.check.excuses(operatorGaveUpWrites, q.world.History.Confirmed[book.Cluster(d.head)]) {

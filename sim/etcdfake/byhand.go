@@ -123,7 +123,7 @@ func (c *Cluster) Forks() []*Cluster { return append([]*Cluster{c}, c.forks...) 
 // of its members; nil if there is none.
 func (c *Cluster) Forced() *Cluster {
 	for _, f := range slices.Backward(c.forks) {
-		if f.writable {
+		if f.writable && !f.leader.stopping { // a stopping server has closed its client port
 			return f
 		}
 	}

@@ -78,12 +78,12 @@ func dials(p, q *process) bool {
 // 3.6 and 3.7).
 func understand(p, q *process) bool { return !p.keyed && !q.keyed || dials(p, q) || dials(q, p) }
 
-// Severed names two servers of one cluster that can never connect to each other; empty if there are none.
+// Severed names the servers of two members of one cluster that can never connect to each other; empty if there are none.
 func (w *World) Severed() string {
 	for _, c := range w.clusters {
 		for i, p := range c.procs {
 			for _, q := range c.procs[i+1:] {
-				if !understand(p, q) {
+				if !understand(p, q) && !slices.Contains(c.removed, p.disk.member) && !slices.Contains(c.removed, q.disk.member) {
 					return fmt.Sprintf("%s (%s, trusts %q) and %s (%s, trusts %q)", p.node.ID, p.encryption(), p.trust, q.node.ID, q.encryption(), q.trust)
 				}
 			}
