@@ -16,7 +16,7 @@ func (t *turn) runRemoved() verdict {
 	v.needs.Catch = removed == Yes && t.Process.Exits > 1 // the others may end after each start too
 	checked := t.Cluster.At.After(exited) && (removed != Yes || t.Polled.After(exited) && groupRead)
 	switch {
-	case removed == Yes && groupRead && !t.mayRegroup(recorded) && !t.mayRegroup(t.groupVoters()):
+	case removed == Yes && groupRead && t.isOutvoted():
 		v.why = "member was removed from the cluster, and may have later writes: joining again with an empty disk"
 		v.commands = []Command{SetAsideData{Why: OwnWrites, Keep: t.Disk.Joined}} // a learner has only a copy
 		return v

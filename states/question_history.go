@@ -101,6 +101,11 @@ func (t *turn) mayRegroup(voters VoterSet) bool {
 	})
 }
 
+// isOutvoted reports whether this member can be a quorum neither of the voters that it knew, nor of the group.
+func (t *turn) isOutvoted() bool {
+	return t.Group.Known == Yes && !t.mayRegroup(t.recordedVoters()) && !t.mayRegroup(t.groupVoters())
+}
+
 // mayBeElsewhere reports whether a quorum of these voters may be outside the member list.
 func (t *turn) mayBeElsewhere(voters VoterSet) bool { return voters.IsQuorum(t.isElsewhere) }
 

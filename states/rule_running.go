@@ -11,10 +11,14 @@ func (t *turn) run() verdict {
 	local := t.Local()
 	v := verdict{needs: Needs{Cluster: restCluster}, commands: t.finishJoin()}
 	t.reportExpelled(&v)
+	untold := !t.Process.Stopping && t.missesRemoval()
+	if untold {
+		v.needs = joinNeeds() // for the witnesses
+	}
 	switch {
 	case local.Protected:
 		v.why = "etcd requires a user: authentication is enabled"
-	case !t.Process.Stopping && t.missesRemoval():
+	case untold && (t.isContinued() || t.isOutvoted()):
 		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast
