@@ -47,7 +47,7 @@ func (t *turn) reportExpelled(v *verdict) {
 	}
 }
 
-// stopRemoved stops a server that nobody tells of its removal. [turn.runRemoved] follows.
+// stopRemoved stops a server that no peer informs of its removal. [turn.runRemoved] follows.
 func (t *turn) stopRemoved() verdict {
 	return verdict{
 		why: "the member list lacks this member: stopping etcd", needs: joinNeeds(), dropped: t.Process.Started,

@@ -41,7 +41,7 @@ func (d *AsideData) NeedsComparison(cluster uint64) bool {
 	return !d.Kept || !d.Review.Done && !d.IsOfOther(cluster)
 }
 
-// IsOfOther reports whether the data is known to be that of another cluster.
+// IsOfOther reports whether the data is known to belong to another cluster.
 func (d *AsideData) IsOfOther(cluster uint64) bool {
 	return d.Cluster != 0 && cluster != 0 && d.Cluster != cluster
 }

@@ -59,8 +59,8 @@ func (t *turn) groupVoters() (voters VoterSet) {
 	return voters
 }
 
-// continuesVoters reports whether the member list has two of these voters, by ID. Then nobody has
-// forced it since: a forced list keeps one ID, and members that join it get new ones.
+// continuesVoters reports whether the member list has two of these voters, by ID. Then it was not
+// forced since: a forced list keeps one ID, and members that join it get new ones.
 func (c *Cluster) continuesVoters(voters VoterSet) bool {
 	shared := 0
 	for _, v := range voters {
@@ -127,7 +127,7 @@ func (t *turn) isUnforced() bool {
 	return t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(t.recordedVoters())
 }
 
-// runsListed reports whether the member list is that of the server of this instance.
+// runsListed reports whether the member list comes from this instance's server.
 func (t *turn) runsListed() bool {
 	_, listed := t.Cluster.Member(t.Disk.Member)
 	return listed && t.Process.Running == Yes && t.Cluster.Known == Yes && t.Cluster.ID == t.Disk.Cluster

@@ -32,8 +32,8 @@ func newKeptCommand() *cobra.Command {
 		Long: `The daemon deletes the data of a former member only if the cluster has its content, or the
 archive has a copy. It keeps all other data, and reports data_kept until you delete it.`,
 	}
-	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data directory (default: that of this instance's daemon)")
-	cmd.PersistentFlags().StringVar(&k.location, "archive", "", "s3://BUCKET/PREFIX (default: that of this instance's daemon)")
+	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data directory (default: the daemon's)")
+	cmd.PersistentFlags().StringVar(&k.location, "archive", "", "s3://BUCKET/PREFIX (default: the daemon's)")
 	cmd.AddCommand(newKeptListCommand(&k), newKeptDiffCommand(&k), newKeptDeleteCommand(&k))
 	return cmd
 }

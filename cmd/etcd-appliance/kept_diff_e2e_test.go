@@ -251,7 +251,7 @@ func TestKeptDiff_ProvesNothingThatCompactionHides(t *testing.T) {
 	}
 	compact("k")
 	if keys, finding := f.diff(cluster); finding.IsProof() || finding.Missing != 0 || keys["k"] != "1" {
-		t.Errorf("nobody can know whether the cluster had that value: %v: %v", finding, keys)
+		t.Errorf("it is unknown whether the cluster had that value: %v: %v", finding, keys)
 	}
 }
 

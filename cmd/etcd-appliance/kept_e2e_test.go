@@ -149,7 +149,7 @@ func TestKept_LastCopyOutlivesItsInstance(t *testing.T) {
 	c.says(&follower, "kept list", "No data is kept.")
 }
 
-// Each repair sets data aside. None has a write of its own, so nothing may remain of it.
+// Each repair sets data aside. None has a write that the cluster lacks, so nothing may remain of it.
 func TestKept_TenRepairsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)

@@ -198,7 +198,7 @@ func (k *Key) Issue(ctx context.Context, ca *x509.Certificate, public crypto.Pub
 func (k *Key) issueAt(
 	ctx context.Context, now time.Time, ca *x509.Certificate, public crypto.PublicKey, leaf *Leaf,
 ) (*x509.Certificate, error) {
-	if err := validAt(now, ca); err != nil { // the clock is wrong by years, and nobody would accept the result
+	if err := validAt(now, ca); err != nil { // the clock is wrong by years, and no peer would accept the result
 		return nil, fmt.Errorf("the CA certificate %w", err)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))

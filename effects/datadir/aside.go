@@ -37,7 +37,7 @@ func (d *Dir) ListAside() (list []states.AsideData, err error) {
 		}
 		for _, e := range entries {
 			if !e.IsDir() {
-				continue // somebody else's file
+				continue // not the daemon's file
 			}
 			a := states.AsideData{Name: e.Name(), Kept: parent == keptName}
 			_, a.Cluster = identityOf(EtcdDirIn(d.AsidePath(a)))

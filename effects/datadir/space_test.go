@@ -19,7 +19,7 @@ func TestSpace(t *testing.T) {
 	}
 	out, err := exec.Command("df", "--block-size=1", "--output=size", d.root).Output()
 	if err != nil {
-		t.Skip("SKIPPED: df does not report the size of the disk: ", err)
+		t.Fatal("df does not report the size of the disk: ", err)
 	}
 	if _, reported, _ := strings.Cut(string(out), "\n"); strings.TrimSpace(reported) != fmt.Sprint(size) {
 		t.Errorf("the disk has %d bytes, and df reports %s", size, reported)

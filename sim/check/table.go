@@ -38,7 +38,7 @@ var checks = []Check{
 	{ID: "S9", Says: "a daemon takes declared edges only, its decision reaches a fixed point, and it starts with a valid configuration"}, // package world reports it
 	{ID: "C1", Before: replacesOnlyUnhealthy, After: keepsQuorum, Says: "no command takes the quorum from a cluster, and an instance is replaced only while the other healthy voters are a quorum"},
 	{ID: "C2", Before: stopsWhenHealthy, Says: "a server is stopped for an upgrade only while the other healthy voters are a quorum, every member is a started voter, they are as many as the group wants, and no alarm is raised"},
-	{ID: "C3", Before: sparesOthers, Says: "no daemon removes the member of another instance that is in service and not marked unhealthy, unless its data differs from that of the majority, or replaces an instance whose member is healthy"},
+	{ID: "C3", Before: sparesOthers, Says: "no daemon removes the member of another instance that is in service and not marked unhealthy, unless its data differs from the majority's, or replaces an instance whose member is healthy"},
 	{ID: "C4", Before: waitsForUpgrade, After: addsAfterUpgrade, Says: "while the upgrade lock is held, no member is added, and none but its owner is removed or replaced"},
 	{ID: "C5", After: changesOwnLocks, Says: "a lock is released or replaced only by its owner, or after its owner's instance was terminated, or removed and given up by the group, and no daemon acquires it in the name of another instance"},
 	{ID: "C6", Before: stopsUnderLock, Says: "a server is stopped for an upgrade only under an upgrade lock that names this instance, its member and its minor, and never while upgrades are halted"},

@@ -175,7 +175,7 @@ func (r *real) stall(n int, on bool) {
 	for begun := time.Now(); !traced(pid); time.Sleep(10 * time.Millisecond) {
 		if time.Since(begun) > 10*time.Second {
 			r.stall(n, false)
-			r.t.Skipf("SKIPPED: strace has no permission to trace, so a stalled disk is NOT TESTED: %s", stderr.String())
+			r.t.Fatalf("strace cannot stall the disk, and may lack the permission to trace: %s", stderr.String())
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // longQuiet is the part of the runs in which the cluster must not change for a day: that shows what happens once an hour.
 const longQuiet = 1.0 / 500
 
-// defaultStack is the part of the runs whose group is that of the CloudFormation template.
+// defaultStack is the part of the runs whose group matches the CloudFormation template.
 const defaultStack = 0.56
 
 // Draw draws the plan of a seed.

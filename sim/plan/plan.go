@@ -74,7 +74,7 @@ const (
 	Calm   Mode = "calm"   // none
 )
 
-// UseDefaultStack makes the group that of the CloudFormation template, with the daemon's defaults.
+// UseDefaultStack makes the group match the CloudFormation template, with the daemon's defaults.
 func (p *Plan) UseDefaultStack() {
 	p.Stack, p.Hook, p.Claim, p.Archive, p.Loss = true, true, "route53", Span(5*time.Second), states.RestoreOnTotalLoss
 }

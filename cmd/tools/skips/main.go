@@ -120,7 +120,7 @@ type result struct {
 // results has the result of each test, by package and name.
 type results map[string]result
 
-// read adds the results of one run. The format is that of go doc cmd/test2json.
+// read adds the results of one run. For the format, see go doc cmd/test2json.
 func (r results) read(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -28,7 +28,7 @@ type Data struct {
 	Flags   func(endpoint string) []string // with which it connects to a member
 }
 
-// Compare runs kept diff in a process of its own: a damaged database can crash the program that
+// Compare runs kept diff in a separate process: a damaged database can crash the program that
 // reads it, and the memory for its keys is free afterwards.
 func (d Data) Compare(ctx context.Context, a states.AsideData, endpoint string) (archive.Finding, error) {
 	bounded, cancel := context.WithTimeout(ctx, compareTimeout)
