@@ -88,12 +88,17 @@ func (t *turn) countUp() (up int) {
 
 // totalLoss reports whether every instance of the claim is provably terminated, or is this one and
 // has lost its data, and the complete group runs no cluster. Without a claim nothing is proven.
+//
+// A restore does not wait for a minority that the group has marked unhealthy: the group terminates
+// it only after the restore. If such an instance continues after all, its data is kept.
 func (t *turn) totalLoss() bool {
 	if len(t.Claim.Record.Members) == 0 {
 		return false
 	}
+	restores := t.restoresAfterLoss() && !t.Group.mayReachQuorum(t.Claim.Record.voters())
 	for _, m := range t.Claim.Record.Members {
-		lost := m.ID == t.Self.ID && t.Disk.State == DiskEmpty && t.Claim.Record.State == ClaimFormed
+		in, _ := t.Group.Instance(m.ID)
+		lost := m.ID == t.Self.ID && t.Disk.State == DiskEmpty && t.Claim.Record.State == ClaimFormed || restores && in.Unhealthy
 		if !lost && t.Group.Terminated(m.ID) != Yes {
 			return false
 		}

@@ -160,7 +160,8 @@ const rivalAge = 90 * time.Second
 // hasRival reports whether servers outside the member list are a quorum of another list of this
 // cluster, which takes precedence.
 func (t *turn) hasRival() bool {
-	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
+	current := t.Now.Sub(t.Cluster.Asked) < memberListTimeout // a list that has grown since would look like another
+	return current && slices.ContainsFunc(t.Peers, func(p Peer) bool {
 		rival := votersIn(t.lastList(p.InstanceID))
 		i := slices.IndexFunc(rival, func(v Voter) bool { return v.Instance == p.InstanceID })
 		if i < 0 || t.Cluster.continuesVoters(rival) || !rival.Precedes(votersIn(t.Cluster.Members)) {

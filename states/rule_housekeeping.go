@@ -30,7 +30,8 @@ func (t *turn) housekeep() verdict {
 		return v
 	}
 	if t.suspectsFork() {
-		v.why = "leader: looking for the other voters that this member knew"
+		// A learner that is gone would keep new instances out, which then look like voters that are down.
+		v.why = "leader: " + cmp.Or(t.removeTerminated(&v), "looking for the other voters that this member knew")
 		return v
 	}
 	t.reportMembers(&v)

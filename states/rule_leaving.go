@@ -14,7 +14,11 @@ func (t *turn) leave() verdict {
 	case p.Running == Unknown:
 		return verdict{why: "checking the etcd process"}
 	case p.Running == No && t.mustRestart():
-		return t.restart()
+		v := t.restart()
+		if t.exitReason() == ExitRemoved {
+			v.needs = joinNeeds() // only the other members can confirm that
+		}
+		return v
 	case p.Running == No:
 		return t.stopped()
 	case p.Stopping:

@@ -119,15 +119,15 @@ func (n *Node) copyData() disk {
 // clusters of their own, in the order in which they began. All have the same cluster ID.
 func (c *Cluster) Forks() []*Cluster { return append([]*Cluster{c}, c.forks...) }
 
-// Forced is the newest history that serves under the ID of the cluster because somebody has forced one
-// of its members; nil if there is none.
-func (c *Cluster) Forced() *Cluster {
-	for _, f := range slices.Backward(c.forks) {
-		if f.writable && !f.leader.stopping { // a stopping server has closed its client port
-			return f
+// Forced is the history that serves under the ID of the cluster because one of its members was forced;
+// nil if there is none. Of several it is the one with most members, and then the newest.
+func (c *Cluster) Forced() (largest *Cluster) {
+	for _, f := range c.forks {
+		if f.writable && (largest == nil || len(f.members()) >= len(largest.members())) {
+			largest = f
 		}
 	}
-	return nil
+	return largest
 }
 
 // IsSplit reports whether clients can write to two histories of the cluster.

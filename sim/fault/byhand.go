@@ -15,7 +15,17 @@ import (
 
 // Force is a start with --force-new-cluster.
 func Force(n *world.Node) bool {
-	return replace(n, func() bool { return n.World.Etcd.Force(n.ID) })
+	return replace(n, func() bool {
+		if !n.World.Etcd.Force(n.ID) {
+			return false
+		}
+		for _, other := range n.World.Nodes {
+			if _, member := other.Etcd.MemberID(); other != n && !other.Terminated {
+				n.World.NoteRemoval(member) // the forced server removes all others
+			}
+		}
+		return true
+	})
 }
 
 // RestoreData is `etcdutl snapshot restore` with the names, URLs and token of the cluster.
