@@ -13,12 +13,10 @@ func (t *turn) leave() verdict {
 	switch {
 	case p.Running == Unknown:
 		return verdict{why: "checking the etcd process"}
+	case p.Running == No && t.mustRestart() && p.Reason == ExitRemoved:
+		return t.runRemoved()
 	case p.Running == No && t.mustRestart():
-		v := t.restart()
-		if t.exitReason() == ExitRemoved {
-			v.needs = joinNeeds() // only the other members can confirm that
-		}
-		return v
+		return t.restart()
 	case p.Running == No:
 		return t.stopped()
 	case p.Stopping:
