@@ -46,10 +46,10 @@ func (t *turn) hasUnarchivedWrites() bool {
 }
 
 // mayEndWithGroup reports whether a voter that has not left its cluster is being terminated, and the
-// desired capacity could not be read since.
+// desired capacity is 0 or could not be read since.
 func (t *turn) mayEndWithGroup() bool {
-	unread := t.Ending.Terminating == Yes && t.Group.At.Before(t.entered)
-	return unread && t.Disk.Joined && !t.hasLeft() && t.removed() != Yes && t.origin() == continues
+	mayBeZero := t.Group.At.Before(t.entered) || t.Group.Desired == 0
+	return t.Ending.Terminating == Yes && mayBeZero && t.Disk.Joined && !t.hasLeft() && t.removed() != Yes && t.origin() == continues
 }
 
 // mustRestart reports whether a server that ended by itself is restarted for the remaining time.

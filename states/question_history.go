@@ -119,12 +119,14 @@ func (t *turn) suspectsFork() bool {
 }
 
 // isUnforced reports whether the running server has shown a list that continues the recorded one.
-// Only a start can force it, so whatever it has lost since was removed by a quorum.
+// Only a start can force it, so whatever it has lost since was removed by a quorum. Forcing the
+// only voter changes nothing.
 func (t *turn) isUnforced() bool {
-	if !t.unforced.IsZero() && t.unforced.Equal(t.Process.Started) {
+	recorded := t.recordedVoters()
+	if len(recorded) == 1 && recorded.Has(t.Disk.Member) || !t.unforced.IsZero() && t.unforced.Equal(t.Process.Started) {
 		return true
 	}
-	return t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(t.recordedVoters())
+	return t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(recorded)
 }
 
 // runsListed reports whether the member list comes from this instance's server.

@@ -43,16 +43,23 @@ func (t *turn) leave() verdict {
 	if t.Ending.Terminating == Yes {
 		why = "instance is being terminated: stopping etcd"
 	}
-	v := verdict{why: why, commands: []Command{StopEtcd{Why: cmp.Or(t.Ending.Reason, "the daemon was asked to stop")}}}
-	if t.Ending.Terminating == Yes && t.Disk.Joined && t.removed() == Yes && !t.hasLeft() { // the next daemon may find no member to ask
-		v.commands = append(v.commands, RecordJoined{votersToRecord(t.Cluster.Members).String()})
+	return verdict{why: why, commands: append([]Command{StopEtcd{Why: cmp.Or(t.Ending.Reason, "the daemon was asked to stop")}}, t.recordLeft()...)}
+}
+
+// recordLeft records that this member has left, because the next daemon may find no member to ask.
+func (t *turn) recordLeft() []Command {
+	if t.Ending.Terminating != Yes || !t.Disk.Joined || t.removed() != Yes || t.hasLeft() {
+		return nil
 	}
-	return v
+	return []Command{RecordJoined{votersToRecord(t.Cluster.Members).String()}}
 }
 
 // stopped is the end of a daemon whose server has stopped.
 func (t *turn) stopped() verdict {
 	v := verdict{why: "etcd has stopped", done: t.Ending.Shutdown == Yes}
+	if !v.done {
+		v.commands = t.recordLeft()
+	}
 	if !t.hasUnarchivedWrites() {
 		return v
 	}
@@ -65,7 +72,7 @@ func (t *turn) stopped() verdict {
 	}
 	v.why, v.done = "etcd has stopped: archiving its last changes", false
 	if !t.Archive.Running {
-		v.commands = []Command{FinishArchive{}}
+		v.commands = append(v.commands, FinishArchive{})
 	}
 	return v
 }

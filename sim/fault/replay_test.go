@@ -46,6 +46,7 @@ func TestEveryClass_HappensAloneAndReplays(t *testing.T) {
 			t.Parallel()
 			for seed := range uint64(60) {
 				p := fault.Alone(seed, k)
+				p.Quiet = 0 // no fault happens then
 				for _, f := range replay(t, world.Options{Plan: &p}) {
 					if f.Kind == k {
 						return
