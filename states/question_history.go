@@ -122,11 +122,12 @@ func (t *turn) suspectsFork() bool {
 // Only a start can force it, so whatever it has lost since was removed by a quorum. Forcing the
 // only voter changes nothing.
 func (t *turn) isUnforced() bool {
-	recorded := t.recordedVoters()
-	if len(recorded) == 1 && recorded.Has(t.Disk.Member) || !t.unforced.IsZero() && t.unforced.Equal(t.Process.Started) {
+	if !t.unforced.IsZero() && t.unforced.Equal(t.Process.Started) {
 		return true
 	}
-	return t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(recorded)
+	recorded := t.recordedVoters()
+	alone := len(recorded) == 1 && recorded.Has(t.Disk.Member)
+	return alone || t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(recorded)
 }
 
 // runsListed reports whether the member list comes from this instance's server.
