@@ -156,8 +156,8 @@ func (c *Checker) forcedAmongEmpty(cluster *etcdfake.Cluster) bool {
 			damaged = damaged || n.DataDamaged && !n.Etcd.IsForced()
 		}
 	}
-	quorum := states.Quorum(c.world.Plan.Nodes)
-	return forced && (empty && outside > quorum || damaged && outside >= quorum)
+	all := len(c.world.Running())
+	return forced && (empty && outside-1 >= states.Quorum(all-1) || damaged && outside >= states.Quorum(all))
 }
 
 // claimLost says why no cluster may ever form: before the first one served, an instance ended that the claim can name, or lost its data.
