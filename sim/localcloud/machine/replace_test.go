@@ -100,7 +100,8 @@ func refreshes(t *testing.T, c *cluster) {
 	if err := c.stack.Update(t.Context(), map[string]string{"EtcdVersion": "3.7"}); err != nil {
 		t.Fatal(err)
 	}
-	c.until(t, 4*time.Minute, func(v *clusterview.View) error {
+	// Three boots, three leaves of a minute each, which need not overlap, and two soaks of 30 s.
+	c.until(t, 6*time.Minute, func(v *clusterview.View) error {
 		for _, i := range before {
 			if now, known := v.Instance(i.ID); known && now.Lifecycle != "" {
 				return fmt.Errorf("%s is not replaced yet: %s", i.ID, now.Lifecycle)
