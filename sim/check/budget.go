@@ -106,7 +106,7 @@ func keepsBudget(c *Call) error {
 	}
 	made.made[c.kind]++
 	name := budgets[c.kind].name
-	if n := made.made[c.kind]; name != "" && n > budget(&d.world.Plan, c.kind) && !d.excuses(secondDaemon, c.kind == callStart && d.node.Second != nil) {
+	if n := made.made[c.kind]; name != "" && n > budget(&d.world.Plan, c.kind) {
 		return fmt.Errorf("%s: %d calls of %s in %s", d.node, n, name, now-made.begun)
 	}
 	row := &made.rows[c.kind]
