@@ -207,7 +207,9 @@ const toCompare = 5 * time.Second
 type session struct {
 	*Writer
 	watch   Watch
-	compare string // what the first revision must be
+	compare string    // what the first revision must be
+	looked  time.Time // when the watch was last read
+	delayed bool      // what it delivered then may have waited for longer than prompt
 }
 
 func (s *session) run(ctx context.Context) error {
@@ -225,7 +227,7 @@ func (s *session) run(ctx context.Context) error {
 			wait = max(wait, toCompare)
 		}
 		if wait > 0 {
-			list, err := s.watch.Next(ctx, wait)
+			list, err := s.next(ctx, wait)
 			if len(list) > 0 {
 				err = s.add(context.WithoutCancel(ctx), list) // what has arrived is archived, even at the end
 			}
@@ -249,6 +251,16 @@ func (s *session) run(ctx context.Context) error {
 			return errStalled
 		}
 	}
+}
+
+// next reads the watch. Its events wait while the store is slow, or while this process does not run.
+func (s *session) next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event, error) {
+	began := s.Clock.Now()
+	wasBusy := !s.looked.IsZero() && began.Sub(s.looked) > prompt
+	list, err := s.watch.Next(ctx, wait)
+	s.looked = s.Clock.Now()
+	s.delayed = wasBusy && s.looked.Sub(began) < prompt/2 || s.looked.Sub(began) > wait+prompt/2
+	return list, err
 }
 
 // stalled reports whether the cluster is ahead, and the watch has delivered nothing for long: its member may be cut off from the others.
@@ -283,8 +295,11 @@ func (s *session) ask(ctx context.Context) error {
 	return nil
 }
 
-// late reports whether the cluster had more than the watch has delivered some time ago.
+// late reports whether the cluster may have had more than the watch has delivered some time ago.
 func (s *session) late(now time.Time) bool {
+	if s.delayed {
+		return true
+	}
 	last, _ := s.received()
 	s.mu.Lock()
 	defer s.mu.Unlock()

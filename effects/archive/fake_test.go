@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 
 // memory is a store in memory.
 type memory struct {
+	delay   atomic.Int64
 	mu      sync.Mutex
 	objects map[string][]byte
 	// fault decides how a request ends: with an error before or after it has taken effect.
@@ -34,7 +36,11 @@ func (m *memory) fails(fault func(name string) (before, after error)) {
 	m.fault = fault
 }
 
+// delays makes each write take that long.
+func (m *memory) delays(d time.Duration) { m.delay.Store(int64(d)) }
+
 func (m *memory) Create(_ context.Context, name string, content Content) error {
+	time.Sleep(time.Duration(m.delay.Load()))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var before, after error

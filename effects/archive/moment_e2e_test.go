@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,26 +40,43 @@ func TestPlan_HasMomentOfRealCluster(t *testing.T) {
 			}
 		}
 	}
+	// After a fault, the writer has caught up when the archive shows a later moment.
+	caughtUp := func(since time.Time) bool {
+		_, err := archive.NewPlan(t.Context(), store, archive.Target{Time: since.Add(time.Second)})
+		return err == nil
+	}
+	var faults []period
 	began := time.Now()
-	write(3 * time.Second)
+	write(5 * time.Second)
 	for _, p := range []*program{c.writer, c.writer, s3Server} {
+		killed := time.Now()
 		p.kill()
 		write(3 * time.Second)
 		p.start()
-		write(4 * time.Second)
+		until(t, "the writer catches up", func() error {
+			since := time.Now()
+			if write(2 * time.Second); !caughtUp(since) {
+				return errors.New("the archive does not show the last seconds")
+			}
+			faults = append(faults, period{killed.Add(-2 * time.Second), since.Add(time.Second)})
+			return nil
+		})
+		write(3 * time.Second)
 	}
 	live := etcdclient.New(etcdclient.Config{Endpoints: []string{c.endpoint}, User: "root", Password: "secret"})
 	defer live.Close()
-	rng, length, refused := rand.New(rand.NewPCG(3, 4)), time.Since(began), 0
-	const moments = 60
-	for i := range moments {
-		at := began.Add(2*time.Second + time.Duration(rng.Int64N(int64(length-2*time.Second))))
+	rng, ended := rand.New(rand.NewPCG(3, 4)), time.Now()
+	asked, refused := map[bool]int{}, map[bool]int{} // by whether the moment is during a fault
+	for i := range 60 {
+		at := began.Add(2*time.Second + time.Duration(rng.Int64N(int64(ended.Sub(began)-2*time.Second))))
 		if i == 0 {
-			at = time.Now().Add(-time.Second) // which was not archived yet
+			at = time.Now() // which was not archived yet
 		}
+		during := slices.ContainsFunc(faults, func(p period) bool { return at.After(p.from) && at.Before(p.to) })
+		asked[during]++
 		p, err := archive.NewPlan(t.Context(), store, archive.Target{Time: at, Live: live})
 		if inexact := (*archive.InexactError)(nil); errors.As(err, &inexact) {
-			refused++
+			refused[during]++
 			if i == 0 {
 				t.Errorf("the newest moment: %v", err)
 			}
@@ -67,21 +85,28 @@ func TestPlan_HasMomentOfRealCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		low, high := int64(0), int64(0)
-		for _, w := range known {
-			if w.done.Before(at.Add(-2 * time.Second)) { // a second in the archive, and one in which a watch counts as prompt
-				low = w.revision
-			}
-			if w.began.Before(at) {
-				high = w.revision
-			}
-		}
-		if p.Revision < low || p.Revision > high {
+		if low, high := revisionsAt(known, at); p.Revision < low || p.Revision > high {
 			t.Errorf("%v after the beginning: got revision %d, and the cluster had %d to %d", at.Sub(began), p.Revision, low, high)
 		}
 	}
-	t.Logf("refused %d of %d moments, and the writer was away for 6 of %.0f s", refused, moments, length.Seconds())
-	if refused == 0 || refused > moments*2/3 { // an outage of S3 alone costs no moment
-		t.Errorf("refused %d of %d moments", refused, moments)
+	t.Logf("refused %d of %d moments during a fault, and %d of %d others", refused[true], asked[true], refused[false], asked[false])
+	if refused[true] == 0 || refused[false] > asked[false]/2 { // on a busy machine, the writer is sometimes late without a fault
+		t.Error("the refused moments are not those of the faults")
 	}
+}
+
+type period struct{ from, to time.Time }
+
+// revisionsAt returns the revisions that the archive may show for a moment. Leases that expire add
+// revisions between those of the client.
+func revisionsAt(known []written, at time.Time) (low, high int64) {
+	for _, w := range known {
+		if !w.began.Before(at) {
+			return low, w.revision - 1
+		}
+		if w.done.Before(at.Add(-2 * time.Second)) { // a second in the archive, and one in which a watch counts as prompt
+			low = w.revision
+		}
+	}
+	return low, known[len(known)-1].revision
 }

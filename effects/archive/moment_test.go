@@ -77,7 +77,7 @@ func TestPlan_HasMomentOrRefusesIt(t *testing.T) {
 			began := time.Now()
 			for range 6 {
 				write(rng.IntN(20))
-				switch rng.IntN(6) {
+				switch rng.IntN(7) {
 				case 0: // the writer is away
 					stop()
 					write(rng.IntN(30))
@@ -103,6 +103,10 @@ func TestPlan_HasMomentOrRefusesIt(t *testing.T) {
 					write(1 + rng.IntN(30))
 					b.etcd.compacted = b.etcd.revision() - int64(rng.IntN(2))
 					_, stop = b.run()
+				case 6: // the store is slow, and the events wait for the writer
+					b.store.delays(time.Duration(2+rng.IntN(8)) * time.Second)
+					write(rng.IntN(30))
+					b.store.delays(0)
 				case 4: // another writer
 					_, other := b.run()
 					write(rng.IntN(30))
