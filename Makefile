@@ -243,13 +243,14 @@ LONG = $(addprefix ./,$(shell grep -rlE --include=*_test.go 'testing\.Short\(\)|
 CHEAP := TestHandwork/left_running|TestHandwork/data_of|TestRecover_WithoutOperator/^3_members$$
 CHEAP := $(CHEAP)|TestDowngrade_FinishesAfterInstanceIsReplaced
 
+# The long tests run one package at a time: each keeps two cores busy, and its servers elect in real time.
 .PHONY: test-go
 test-go: build dev etcd s3 coredns ## run every go test: real servers, real AWS tools
 	$(call say,check the diagram in docs/states.md)
 	$(DEV) diagram --check docs/states.md
 	$(call say,go test)
 	$(TEST) -short $(TESTFLAGS) ./...
-	$(TEST) -timeout 40m $(TESTFLAGS) $(filter-out ./$(COMPAT),$(LONG))
+	$(TEST) -p 1 -timeout 40m $(TESTFLAGS) $(filter-out ./$(COMPAT),$(LONG))
 	E2E=all $(TEST) -run '$(CHEAP)' $(TESTFLAGS) ./cmd/etcd-appliance
 	go test -C cmd/tools ./...
 

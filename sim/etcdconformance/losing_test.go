@@ -1,8 +1,10 @@
 package etcdconformance
 
 import (
+	"errors"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -62,7 +64,11 @@ var losing = []testCase{
 				s.kill(n)
 			}
 			s.start(1, states.ClusterRestart)
-			s.listens(1)
+			s.until("it has applied its log", func() bool { return s.settled(1) })
+			s.until("the client has connected again", func() bool { // gRPC pauses after a refusal
+				_, err := s.etcd.Status(s.context(), s.url(1))
+				return !errors.Is(err, effects.ErrRefused)
+			})
 			s.ask(1)
 			s.version(1)
 			s.status(1)
