@@ -228,6 +228,7 @@ func (o *Options) instances(asg *asgtypes.AutoScalingGroup, described map[string
 	list := make([]states.Instance, 0, len(described))
 	for id, in := range described { // in any order: mergeRegions sorts the list
 		one := states.Instance{ID: id, Address: aws.ToString(in.PrivateIpAddress), DNSName: aws.ToString(in.PrivateDnsName), AvailabilityZone: availabilityZoneOf(&in), State: stateOf(in.State), OtherRegion: otherRegion}
+		one.Launched = aws.ToTime(in.LaunchTime)
 		if o.Public {
 			one.Address, one.DNSName = aws.ToString(in.PublicIpAddress), aws.ToString(in.PublicDnsName)
 		}

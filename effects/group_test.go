@@ -41,7 +41,7 @@ func TestAskGroup_MergesAutoScalingAndEC2(t *testing.T) {
 	}
 	for i, in := range g.Instances {
 		want, _ := r.cloud.Instance(r.ids[i])
-		if in != (states.Instance{ID: want.ID, Address: want.PrivateIP, DNSName: want.PrivateDNSName, AvailabilityZone: want.Zone, State: states.InstanceRunning, InGroup: true}) {
+		if in != (states.Instance{ID: want.ID, Address: want.PrivateIP, DNSName: want.PrivateDNSName, AvailabilityZone: want.Zone, State: states.InstanceRunning, InGroup: true, Launched: want.LaunchedAt.UTC().Truncate(time.Second)}) {
 			t.Errorf("%+v, want %+v", in, want)
 		}
 		if found, ok := g.Instance(in.ID); !ok || found != in {

@@ -33,6 +33,8 @@ type Instance struct {
 	// address of a terminated member.
 	Stranger    bool
 	OtherRegion bool // in another region than this instance
+	// Launched is when EC2 last started the instance, by the clock of EC2. It is zero if unknown.
+	Launched time.Time
 	// Left is since when the auto-scaling group is terminating the instance or no longer lists it,
 	// while EC2 cannot describe it. Otherwise it is zero.
 	Left time.Time

@@ -20,7 +20,7 @@ func (d *goldenCase) group(rest string) error {
 	}
 	g := Group{Known: Yes, At: d.o.Now, Desired: desired}
 	for _, words := range list {
-		in := Instance{InGroup: true, State: InstanceRunning}
+		in := Instance{InGroup: true, State: InstanceRunning, Launched: d.o.Now}
 		in.ID, in.Address, _ = parseInstance(words[0])
 		in.DNSName = dnsNameOf(in.Address)
 		for _, w := range words[1:] {
@@ -38,6 +38,8 @@ func (d *goldenCase) group(rest string) error {
 				in.InGroup, in.Leaving = false, true
 			case "unhealthy":
 				in.Unhealthy = true
+			case "older":
+				in.Launched = d.o.Now.Add(-time.Minute)
 			case "stranger":
 				in.InGroup, in.Stranger = false, true
 			case "no-address":
@@ -216,7 +218,7 @@ func (d *goldenCase) members(rest string) error {
 		return err
 	}
 	c.Known, c.At, c.Asked, c.Lost, c.Members, c.Leader = Yes, d.o.Now, d.o.Now, time.Time{}, members, 0
-	c.Upgrade.Known, c.Remaining = Yes, nil
+	c.Upgrade.Known, c.Remaining, c.By = Yes, nil, 0
 	if head[0] == "claimed" {
 		c.ID = d.o.Claim.Record.clusterID(d.config.PeerTLS, d.config.PeerPort)
 	} else {
@@ -228,6 +230,8 @@ func (d *goldenCase) members(rest string) error {
 			c.Version = minorOf(head[i+1])
 		case "leader":
 			_, _, c.Leader = parseInstance(head[i+1])
+		case "by":
+			_, _, c.By = parseInstance(head[i+1])
 		}
 	}
 	return err

@@ -25,7 +25,7 @@ var duties = []duty{
 	{(*turn).clearNoSpace, serving},
 	{(*turn).clearCorrupt, []State{LeadingHousekeeping, Upgrading}},
 	{(*turn).verifyArchive, serving},
-	{(*turn).readClaim, beforeLeaving},
+	{do: (*turn).readClaim},
 	{(*turn).recoverCluster, []State{Running, Upgrading}},
 	{(*turn).updateIngress, beforeLeaving},
 	{(*turn).reviewData, []State{Running, LeadingHousekeeping, Leaving}},

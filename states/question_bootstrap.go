@@ -114,7 +114,9 @@ const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated, 
 // claim may belong to a cluster of other instances, whose servers are only down for a moment. If a
 // new cluster is permitted at all, it waits for such servers.
 func (t *turn) afterTotalLoss() (string, bool) {
-	switch {
+	switch older := t.olderInstance(); {
+	case t.restoresAfterLoss() && older != "":
+		return totalLossReason + "waiting for " + older + ", which is older, to start its etcd or to restore the cluster; terminate it if it has no data", false
 	case t.restoresAfterLoss() && t.waitsForMembers(t.restoreWait()):
 		return totalLossReason + "waiting for a member to come back", false
 	case t.restoresAfterLoss():
@@ -149,6 +151,23 @@ func (t *turn) restoreWait() time.Duration {
 		return time.Minute
 	}
 	return 5 * time.Second
+}
+
+// launchedTogether is the time within which Auto Scaling launches the instances of one activity.
+const launchedTogether = 10 * time.Second
+
+// olderInstance names a running instance that was launched before this one, and that the group has
+// not given up. It may be a member whose server does not start, and that the claim does not list. If
+// it has no data, it restores the cluster itself.
+func (t *turn) olderInstance() string {
+	self, _ := t.Group.Instance(t.Self.ID)
+	for i := range t.Group.Instances {
+		in := &t.Group.Instances[i]
+		if in.Up() && (in.InGroup || in.Leaving) && !in.Unhealthy && !in.Launched.IsZero() && self.Launched.Sub(in.Launched) > launchedTogether {
+			return in.ID
+		}
+	}
+	return ""
 }
 
 // waitsForMembers reports whether it is too early to conclude that a group without a running server

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // endsWithGroup reports whether the cluster ends with its group, whose desired capacity is 0. There
@@ -42,7 +43,7 @@ func (t *turn) archivesLast() bool {
 // archive lacks.
 func (t *turn) hasUnarchivedWrites() bool {
 	stopped := t.Process.Running == No && t.Disk.State == DiskMember
-	return t.Archive.Configured && !t.Archive.Finished && stopped && (t.endsWithGroup() || t.mayEndWithGroup())
+	return t.Archive.Configured && !t.Archive.Finished && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == outlived)
 }
 
 // mayEndWithGroup reports whether a voter that has not left its cluster is being terminated, and the
@@ -58,8 +59,9 @@ func (t *turn) mayEndWithGroup() bool {
 // such an instance.
 func (t *turn) mustRestart() bool {
 	reason := t.Process.Reason
-	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() &&
-		(reason != ExitRemoved || t.removed() != Yes) && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
+	removed := t.removed() == Yes && (reason == ExitRemoved || t.isContinued())
+	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() && !t.origin().isGivenUp() &&
+		!removed && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
 }
 
 // terminationUnclear reports whether the operating system may have stopped the daemon because the
@@ -84,8 +86,20 @@ func (t *turn) needsComparison(d *AsideData) bool {
 // savesAside reports whether an instance that is being terminated must wait until that data is in
 // the archive. The data with which a recovery is to start stays where it is.
 func (t *turn) savesAside() bool {
-	inTime := t.Ending.Terminating == Yes && t.Ending.Shutdown != Yes && t.Now.Sub(t.entered) < leaveTimeout
-	return inTime && t.Archive.Configured && t.Self.ID != "" && t.hasUnreviewedData() && !t.hasOnlyCopy()
+	return t.hasTimeToSave(t.Aside.Added) && t.Archive.Configured && t.Self.ID != "" && t.hasUnreviewedData() && !t.hasOnlyCopy()
+}
+
+// savesStray reports whether an instance that is being terminated must set its data aside, so that
+// it is copied to the archive: no cluster continues it.
+func (t *turn) savesStray() bool {
+	return t.origin().isGivenUp() && !t.archivesLast() && t.hasTimeToSave(t.Process.Exited)
+}
+
+// hasTimeToSave reports whether a terminating instance may still wait for a step that was possible
+// since a moment. There is no limit while a cluster is wanted and none serves: it may need the data.
+func (t *turn) hasTimeToSave(since time.Time) bool {
+	needed := t.Cluster.Known == No && t.Group.Desired > 0
+	return t.Ending.Terminating == Yes && t.Ending.Shutdown != Yes && (needed || t.Now.Sub(later(t.entered, since)) < leaveTimeout)
 }
 
 // hasLeft reports whether the record says that the member on this disk has left its cluster. Its

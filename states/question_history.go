@@ -127,10 +127,11 @@ func (t *turn) isUnforced() bool {
 	}
 	recorded := t.recordedVoters()
 	alone := len(recorded) == 1 && recorded.Has(t.Disk.Member)
-	return alone || t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(recorded)
+	own := t.Cluster.By == 0 || t.Cluster.By == t.Disk.Member // the others list a forced member as before
+	return alone || own && t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(recorded)
 }
 
-// runsListed reports whether the member list comes from this instance's server.
+// runsListed reports whether this instance's server runs, and the member list has it.
 func (t *turn) runsListed() bool {
 	_, listed := t.Cluster.Member(t.Disk.Member)
 	return listed && t.Process.Running == Yes && t.Cluster.Known == Yes && t.Cluster.ID == t.Disk.Cluster

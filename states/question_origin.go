@@ -1,5 +1,7 @@
 package states
 
+import "slices"
+
 // origin answers whose data is on the disk, and whether it continues the history of the cluster. No
 // server may run on data that does not: two servers would vote as one member, or clients would read
 // what the cluster has never written. etcd does not notice that itself: after all these accidents,
@@ -12,6 +14,7 @@ const (
 	swapped                 // somebody has restored or copied it under the record of this instance
 	forked                  // its server was made a cluster of its own, while the others are still the cluster
 	replaced                // its cluster was replaced by a restore
+	outlived                // its instance is terminating, and all other members are terminated
 )
 
 func (t *turn) origin() origin {
@@ -31,9 +34,27 @@ func (t *turn) origin() origin {
 		return forked
 	case d.State == DiskMember && d.Cluster != 0 && (late || c.Record.replaces(d.Cluster)):
 		return replaced
+	case t.Ending.Terminating == Yes && t.outlivesCluster():
+		return outlived
 	}
 	return continues
 }
+
+// outlivesCluster reports whether the hook has held the last instance of a lost cluster for long. Its
+// server keeps the new instances from restoring the archive, also if it has missed its removal.
+func (t *turn) outlivesCluster() bool {
+	r, g := &t.Claim.Record, &t.Group
+	waited := g.Hook.Holds == Terminating && t.Now.Sub(g.Hook.Since) >= leaveTimeout && g.Desired > 0
+	if !waited || t.Disk.State != DiskMember || t.OnTotalLoss != RestoreOnTotalLoss || !r.isOf(t.Disk.Cluster, t.PeerPort) || !t.quorumTerminated() {
+		return false
+	}
+	return !slices.ContainsFunc(append(r.voters(), votersIn(t.Cluster.Remaining)...), func(v Voter) bool {
+		return v.Instance != t.Self.ID && g.Terminated(v.Instance) != Yes
+	})
+}
+
+// isGivenUp reports whether it is known that no quorum needs the data.
+func (o origin) isGivenUp() bool { return o == forked || o == replaced || o == outlived }
 
 // describe says why no server may run on the data.
 func (o origin) describe(t *turn) string {
@@ -46,6 +67,8 @@ func (o origin) describe(t *turn) string {
 		return "the etcd of this instance was made a cluster of its own, and the others are still the cluster"
 	case replaced:
 		return "the cluster of this data was replaced"
+	case outlived:
+		return "this instance is being terminated, and the other members are terminated already"
 	case continues:
 	}
 	return ""
@@ -62,6 +85,8 @@ func (o origin) label(t *turn) string {
 		return OwnWrites
 	case replaced:
 		return "its cluster was replaced"
+	case outlived:
+		return "its cluster has ended"
 	case continues:
 	}
 	return ""

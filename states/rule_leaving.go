@@ -13,6 +13,8 @@ func (t *turn) leave() verdict {
 	switch {
 	case p.Running == Unknown:
 		return verdict{why: "checking the etcd process"}
+	case p.Running == No && t.savesStray():
+		return t.discoverStray(t.origin())
 	case p.Running == No && t.mustRestart() && p.Reason == ExitRemoved:
 		return t.runRemoved()
 	case p.Running == No && t.mustRestart():
@@ -28,7 +30,7 @@ func (t *turn) leave() verdict {
 			commands: t.releaseUpgradeLock("the daemon or its instance is stopping"),
 		}
 	}
-	if t.Ending.Terminating == Yes && !t.endsWithGroup() && t.forked.IsZero() { // the others cannot serve beside a member that was forced
+	if t.Ending.Terminating == Yes && !t.endsWithGroup() && !t.origin().isGivenUp() {
 		if v, busy := t.handOver(); busy {
 			return v
 		}
