@@ -138,10 +138,10 @@ func (t *turn) runsListed() bool {
 }
 
 // hasLostVoters reports whether a quorum may be outside a member list that does not continue the
-// recorded one.
+// recorded one. Another forced member is a quorum by itself.
 func (t *turn) hasLostVoters() bool {
 	recorded := t.recordedVoters()
-	return !t.Cluster.continuesVoters(recorded) && (t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()))
+	return !t.Cluster.continuesVoters(recorded) && (t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()) || t.hasRivalSince(time.Time{}))
 }
 
 // mayContinueElsewhere reports whether these voters, or their successors, may be a quorum outside the
@@ -162,8 +162,11 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 const rivalAge = 90 * time.Second
 
 // hasRival reports whether servers outside the member list are a quorum of another list of this
-// cluster, which takes precedence.
-func (t *turn) hasRival() bool {
+// cluster, which takes precedence. It ignores answers from before the search began: members that have
+// left a moment ago were a quorum of another list then.
+func (t *turn) hasRival() bool { return !t.alone.IsZero() && t.hasRivalSince(t.alone) }
+
+func (t *turn) hasRivalSince(since time.Time) bool {
 	current := t.Now.Sub(t.Cluster.Asked) < memberListTimeout // a list that has grown since would look like another
 	return current && slices.ContainsFunc(t.Peers, func(p Peer) bool {
 		rival := votersIn(t.lastList(p.InstanceID))
@@ -172,16 +175,14 @@ func (t *turn) hasRival() bool {
 			return false
 		}
 		return rival.IsQuorum(func(v Voter) bool {
-			return t.answeredLately(v.Instance) && t.isElsewhere(v) && hasVoter(t.lastList(v.Instance), rival[i])
+			return t.answeredLately(v.Instance, since) && t.isElsewhere(v) && hasVoter(t.lastList(v.Instance), rival[i])
 		})
 	})
 }
 
-// answeredLately ignores answers from before the search began. Members that have left a moment ago
-// were a quorum of another list then.
-func (t *turn) answeredLately(instance string) bool {
-	return !t.alone.IsZero() && slices.ContainsFunc(t.Peers, func(p Peer) bool {
-		return p.InstanceID == instance && p.LastAt.After(t.alone) && t.Now.Sub(p.LastAt) < rivalAge
+func (t *turn) answeredLately(instance string, since time.Time) bool {
+	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
+		return p.InstanceID == instance && p.LastAt.After(since) && t.Now.Sub(p.LastAt) < rivalAge
 	})
 }
 
