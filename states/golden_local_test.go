@@ -108,6 +108,9 @@ func (d *goldenCase) process(rest string) error {
 	case "stopped":
 	case "running", "stopping":
 		p.Running, p.Stopping, p.Minor, p.Started, p.PID = Yes, words[0] == "stopping", minorOf(words[1]), d.o.Now, 7
+		if slices.Contains(words, "again") {
+			p.Exits = d.o.Process.Exits
+		}
 	case "ended": // ended crash 3 times 5s ago: LAST WORDS
 		ago, err := time.ParseDuration(words[4])
 		if err != nil || exitReasons[words[1]] == ExitNone {

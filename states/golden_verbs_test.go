@@ -49,7 +49,7 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"restores":     (*goldenCase).restores,     // restores 7 revision 9 lost 1 review | 7 kept | restores none
 	"replaced":     (*goldenCase).replaced,     // replaced 5, 7 (the clusters in the claim)
 	"disk":         (*goldenCase).disk,         // disk unknown WHY | disk empty aside | disk member 3.7 joined cluster=7 free=20 | disk member 3.7 restored cluster=9 | disk member 3.7 certified | disk broken joined: WHY
-	"process":      (*goldenCase).process,      // process unknown | stopped | stopping 3.7 | running 3.7 | ended crash 3 times 5s ago: LAST WORDS
+	"process":      (*goldenCase).process,      // process unknown | stopped | stopping 3.7 | running 3.7 [again] | ended crash 3 times 5s ago: LAST WORDS
 	"members":      (*goldenCase).members,      // members unknown | claimed: i-a (the cluster of the claim) | no-quorum | 7 at 3.7 leader i-a: i-a 3.7.3, i-b unhealthy 20s, i-c learner applied 9, i-d unstarted unasked, i-e alarm NOSPACE uses 40/95, i-f peers-encrypted (percent of the quota in use, and size)
 	"remaining":    (*goldenCase).remaining,    // remaining members: i-a applied 9, i-b (it does not answer), i-c learner (while there is no quorum)
 	"local":        (*goldenCase).local,        // local unknown | silent | restored | i-a leader i-b for 20s uses 80 revision 9 storage 3.7 downgrade 3.6 learner | i-a leaderless

@@ -1,5 +1,7 @@
 package states
 
+import "fmt"
+
 // run keeps the server of a member running. A restart needs neither AWS nor the peers.
 func (t *turn) run() verdict {
 	switch {
@@ -22,6 +24,9 @@ func (t *turn) run() verdict {
 		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast
+		if t.Process.Exits >= failedStarts && t.Now.Sub(t.Process.Started) < reportAfter { // else no report would stand between two exits
+			v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row, and does not answer yet", t.Process.Exits))
+		}
 	case local.Learner:
 		return move(StillLearner, "the member is still a learner")
 	case local.Leader == 0:
