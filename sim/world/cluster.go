@@ -61,7 +61,11 @@ func (w *World) holdsMost(c *etcdfake.Cluster) bool {
 
 // NoteRemoval notes that the removal of a member is requested now.
 func (w *World) NoteRemoval(id uint64) {
-	for _, cluster := range w.Etcd.Clusters() {
+	clusters := w.Etcd.Clusters()
+	if served := w.Served(); served != nil { // it may have begun with a forced member
+		clusters = append(slices.Clone(clusters), served)
+	}
+	for _, cluster := range clusters {
 		for _, m := range cluster.Members() {
 			if m.ID == id && !m.Learner {
 				w.History.Removals[m.Address] = w.Now
