@@ -295,11 +295,8 @@ func (s *session) ask(ctx context.Context) error {
 	return nil
 }
 
-// late reports whether the cluster may have had more than the watch has delivered some time ago.
+// late reports whether the cluster had more than the watch has delivered some time ago.
 func (s *session) late(now time.Time) bool {
-	if s.delayed {
-		return true
-	}
 	last, _ := s.received()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -328,10 +325,9 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 	if err := s.look(ctx, list); err != nil {
 		return err
 	}
-	if s.late(now) {
-		if err := s.ask(ctx); err != nil {
-			return err
-		}
+	// The cluster is asked only after these events are kept: it may be lost by now.
+	if newest := list[len(list)-1].GetKv().GetModRevision(); newest > s.began && (s.delayed || s.late(now)) {
+		s.expect(newest, time.Unix(s.complete(), 0), now)
 	}
 	for len(list) > 0 {
 		revision, n := list[0].GetKv().GetModRevision(), oneRevision(list)

@@ -2,12 +2,14 @@ package archive
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -216,6 +218,42 @@ func TestPlan_TrustsTimesOfOlderArchives(t *testing.T) {
 		}
 		if p, err := NewPlan(b.Context(), b.store, middle); err != nil || p.Revision != 14 {
 			b.Errorf("the plan %+v, error %v", p, err)
+		}
+	})
+}
+
+// vanishing is a cluster that stops answering after it has sent its events.
+type vanishing struct {
+	*fakeEtcd
+	gone atomic.Bool
+}
+
+func (e *vanishing) State(ctx context.Context) (State, error) {
+	if e.gone.Load() {
+		return State{}, errDown
+	}
+	return e.fakeEtcd.State(ctx)
+}
+
+func (e *vanishing) Watch(_ context.Context, revision int64) (Watch, error) {
+	return &wholeWatch{fakeWatch{e.fakeEtcd, revision}}, nil
+}
+
+func TestWriter_ArchivesWhatWaitedForStoreWhenClusterIsLost(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.write(3, 0)
+		etcd := &vanishing{fakeEtcd: b.etcd}
+		_, stop := b.run(func(c *Config) { c.Etcd = etcd })
+		time.Sleep(time.Minute)
+		b.store.delays(20 * time.Second)
+		b.write(1, 10*time.Second)
+		b.write(5, 0)
+		time.Sleep(time.Second)
+		etcd.gone.Store(true)
+		time.Sleep(2 * time.Minute)
+		stop()
+		if p, err := NewPlan(b.Context(), b.store, Target{}); err != nil || p.Revision != b.etcd.revision() {
+			b.Errorf("the cluster had revision %d: plan %+v, error %v", b.etcd.revision(), p, err)
 		}
 	})
 }
