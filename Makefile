@@ -243,14 +243,15 @@ LONG = $(addprefix ./,$(shell grep -rlE --include=*_test.go 'testing\.Short\(\)|
 CHEAP := TestHandwork/left_running|TestHandwork/data_of|TestRecover_WithoutOperator/^3_members$$
 CHEAP := $(CHEAP)|TestDowngrade_FinishesAfterInstanceIsReplaced
 
-# The long tests run one package at a time: each keeps two cores busy, and its servers elect in real time.
+# The clusters of cmd/etcd-appliance keep two cores busy, and servers elect in real time. So that package runs alone.
 .PHONY: test-go
 test-go: build dev etcd s3 coredns ## run every go test: real servers, real AWS tools
 	$(call say,check the diagram in docs/states.md)
 	$(DEV) diagram --check docs/states.md
 	$(call say,go test)
 	$(TEST) -short $(TESTFLAGS) ./...
-	$(TEST) -p 1 -timeout 40m $(TESTFLAGS) $(filter-out ./$(COMPAT),$(LONG))
+	$(TEST) -timeout 20m $(TESTFLAGS) $(filter-out ./$(COMPAT) ./cmd/etcd-appliance,$(LONG))
+	$(TEST) -timeout 40m $(TESTFLAGS) ./cmd/etcd-appliance
 	E2E=all $(TEST) -run '$(CHEAP)' $(TESTFLAGS) ./cmd/etcd-appliance
 	go test -C cmd/tools ./...
 
