@@ -34,6 +34,10 @@ func (c *Checker) Pending() string {
 	if owner := cluster.UpgradeOwner(); owner != "" {
 		return owner + " holds the upgrade lock"
 	}
+	// The leader releases such a halt, and the upgrades that it has held back follow.
+	if n := c.world.Node(effects.ParseUpgrade(cluster.Key(effects.UpgradeHaltKey)).Owner); n != nil && n.Terminated {
+		return n.ID + " is terminated, and still halts upgrades"
+	}
 	if owner := cluster.JoinOwner(); owner != "" {
 		return owner + " holds the join lock"
 	}
