@@ -227,8 +227,10 @@ func addInstances(found map[string]ec2types.Instance, page *ec2.DescribeInstance
 func (o *Options) instances(asg *asgtypes.AutoScalingGroup, described map[string]ec2types.Instance, otherRegion bool) []states.Instance {
 	list := make([]states.Instance, 0, len(described))
 	for id, in := range described { // in any order: mergeRegions sorts the list
-		one := states.Instance{ID: id, Address: aws.ToString(in.PrivateIpAddress), DNSName: aws.ToString(in.PrivateDnsName), AvailabilityZone: availabilityZoneOf(&in), State: stateOf(in.State), OtherRegion: otherRegion}
-		one.Launched = aws.ToTime(in.LaunchTime)
+		one := states.Instance{
+			ID: id, Address: aws.ToString(in.PrivateIpAddress), DNSName: aws.ToString(in.PrivateDnsName),
+			AvailabilityZone: availabilityZoneOf(&in), State: stateOf(in.State), Launched: aws.ToTime(in.LaunchTime), OtherRegion: otherRegion,
+		}
 		if o.Public {
 			one.Address, one.DNSName = aws.ToString(in.PublicIpAddress), aws.ToString(in.PublicDnsName)
 		}

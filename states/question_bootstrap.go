@@ -107,7 +107,7 @@ func (t *turn) totalLoss() bool {
 	return whole
 }
 
-const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated, with its data: "
+const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated or has failed: "
 
 // afterTotalLoss applies the --on-total-loss setting. The list in the claim can be out of date:
 // while AWS does not answer, members are replaced without an update of the claim. So even a pending

@@ -43,7 +43,7 @@ func (t *turn) archivesLast() bool {
 // archive lacks.
 func (t *turn) hasUnarchivedWrites() bool {
 	stopped := t.Process.Running == No && t.Disk.State == DiskMember
-	return t.Archive.Configured && !t.Archive.Finished && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == outlived)
+	return t.Archive.Configured && !t.Archive.Finished && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == ended)
 }
 
 // mayEndWithGroup reports whether a voter that has not left its cluster is being terminated, and the
@@ -60,7 +60,7 @@ func (t *turn) mayEndWithGroup() bool {
 func (t *turn) mustRestart() bool {
 	reason := t.Process.Reason
 	removed := t.removed() == Yes && (reason == ExitRemoved || t.isContinued())
-	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() && !t.origin().isGivenUp() &&
+	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() && !t.origin().isObsolete() &&
 		!removed && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
 }
 
@@ -89,10 +89,10 @@ func (t *turn) savesAside() bool {
 	return t.hasTimeToSave(t.Aside.Added) && t.Archive.Configured && t.Self.ID != "" && t.hasUnreviewedData() && !t.hasOnlyCopy()
 }
 
-// savesStray reports whether an instance that is being terminated must set its data aside, so that
+// mustSetAside reports whether an instance that is being terminated must set its data aside, so that
 // it is copied to the archive: no cluster continues it.
-func (t *turn) savesStray() bool {
-	return t.origin().isGivenUp() && !t.archivesLast() && t.hasTimeToSave(t.Process.Exited)
+func (t *turn) mustSetAside() bool {
+	return t.origin().isObsolete() && !t.archivesLast() && t.hasTimeToSave(t.Process.Exited)
 }
 
 // hasTimeToSave reports whether a terminating instance may still wait for a step that was possible

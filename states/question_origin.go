@@ -14,7 +14,7 @@ const (
 	swapped                 // somebody has restored or copied it under the record of this instance
 	forked                  // its server was made a cluster of its own, while the others are still the cluster
 	replaced                // its cluster was replaced by a restore
-	outlived                // its instance is terminating, and all other members are terminated
+	ended                   // its instance is terminating, and all other members are terminated
 )
 
 func (t *turn) origin() origin {
@@ -34,15 +34,15 @@ func (t *turn) origin() origin {
 		return forked
 	case d.State == DiskMember && d.Cluster != 0 && (late || c.Record.replaces(d.Cluster)):
 		return replaced
-	case t.Ending.Terminating == Yes && t.outlivesCluster():
-		return outlived
+	case t.Ending.Terminating == Yes && t.isLastOfLostCluster():
+		return ended
 	}
 	return continues
 }
 
-// outlivesCluster reports whether the hook has held the last instance of a lost cluster for long. Its
+// isLastOfLostCluster reports whether the hook has held the last instance of a lost cluster for long. Its
 // server keeps the new instances from restoring the archive, also if it has missed its removal.
-func (t *turn) outlivesCluster() bool {
+func (t *turn) isLastOfLostCluster() bool {
 	r, g := &t.Claim.Record, &t.Group
 	waited := g.Hook.Holds == Terminating && t.Now.Sub(g.Hook.Since) >= leaveTimeout && g.Desired > 0
 	if !waited || t.Disk.State != DiskMember || t.OnTotalLoss != RestoreOnTotalLoss || !r.isOf(t.Disk.Cluster, t.PeerPort) || !t.quorumTerminated() {
@@ -53,8 +53,8 @@ func (t *turn) outlivesCluster() bool {
 	})
 }
 
-// isGivenUp reports whether it is known that no quorum needs the data.
-func (o origin) isGivenUp() bool { return o == forked || o == replaced || o == outlived }
+// isObsolete reports whether it is known that no quorum needs the data.
+func (o origin) isObsolete() bool { return o == forked || o == replaced || o == ended }
 
 // describe says why no server may run on the data.
 func (o origin) describe(t *turn) string {
@@ -67,7 +67,7 @@ func (o origin) describe(t *turn) string {
 		return "the etcd of this instance was made a cluster of its own, and the others are still the cluster"
 	case replaced:
 		return "the cluster of this data was replaced"
-	case outlived:
+	case ended:
 		return "this instance is being terminated, and the other members are terminated already"
 	case continues:
 	}
@@ -85,7 +85,7 @@ func (o origin) label(t *turn) string {
 		return OwnWrites
 	case replaced:
 		return "its cluster was replaced"
-	case outlived:
+	case ended:
 		return "its cluster has ended"
 	case continues:
 	}

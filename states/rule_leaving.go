@@ -13,7 +13,7 @@ func (t *turn) leave() verdict {
 	switch {
 	case p.Running == Unknown:
 		return verdict{why: "checking the etcd process"}
-	case p.Running == No && t.savesStray():
+	case p.Running == No && t.mustSetAside():
 		return t.discoverStray(t.origin())
 	case p.Running == No && t.mustRestart() && p.Reason == ExitRemoved:
 		return t.runRemoved()
@@ -30,7 +30,7 @@ func (t *turn) leave() verdict {
 			commands: t.releaseUpgradeLock("the daemon or its instance is stopping"),
 		}
 	}
-	if t.Ending.Terminating == Yes && !t.endsWithGroup() && !t.origin().isGivenUp() {
+	if t.Ending.Terminating == Yes && !t.endsWithGroup() && !t.origin().isObsolete() {
 		if v, busy := t.handOver(); busy {
 			return v
 		}

@@ -259,7 +259,9 @@ func (s *session) next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event
 	wasBusy := !s.looked.IsZero() && began.Sub(s.looked) > prompt
 	list, err := s.watch.Next(ctx, wait)
 	s.looked = s.Clock.Now()
-	s.delayed = wasBusy && s.looked.Sub(began) < prompt/2 || s.looked.Sub(began) > wait+prompt/2
+	took := s.looked.Sub(began)
+	queued, paused := wasBusy && took < prompt/2, took > wait+prompt/2
+	s.delayed = queued || paused
 	return list, err
 }
 
@@ -415,7 +417,6 @@ func (s *session) look(ctx context.Context, list []*mvccpb.Event) error {
 	if len(unknown) == 0 {
 		return nil
 	}
-	slices.Sort(unknown)
 	slices.Sort(unknown)
 	ttls, err := s.Etcd.LeaseTTLs(ctx, unknown)
 	maps.Copy(s.ttls, ttls)

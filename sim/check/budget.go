@@ -107,6 +107,10 @@ func keepsBudget(c *Call) error {
 	made.made[c.kind]++
 	name := budgets[c.kind].name
 	if n := made.made[c.kind]; name != "" && n > budget(&d.world.Plan, c.kind) {
+		if d.excuses(secondDaemon, c.kind == callStart && d.node.Second != nil) { // each undoes the halt of the other
+			made.made[c.kind] = 0
+			return nil
+		}
 		return fmt.Errorf("%s: %d calls of %s in %s", d.node, n, name, now-made.begun)
 	}
 	row := &made.rows[c.kind]

@@ -38,7 +38,7 @@ func (c *Checker) oneCluster() error {
 			}
 			switch {
 			case c.excuses(clusterWasReplaced, c.world.History.Replaced[id]), c.excuses(pausedWithoutServer, c.downForLong(n)):
-			case c.excuses(hungMinority, c.isGivenUp(n, c.world.Etcd.Cluster(id))):
+			case c.excuses(hungMinority, c.hangsInMinority(n, c.world.Etcd.Cluster(id))):
 			default:
 				return fmt.Errorf("cluster %x serves while %s still has data of cluster %x", cluster.ID(), n, id)
 			}
@@ -54,8 +54,8 @@ func (c *Checker) downForLong(n *world.Node) bool {
 	return !n.Etcd.Running() && n.Daemon.Paused && c.world.Time().Sub(n.Etcd.Process().Inspect().Exited) > lossProof
 }
 
-// isGivenUp reports whether an instance hangs, the group knows that, and its cluster has no quorum left.
-func (c *Checker) isGivenUp(n *world.Node, cluster *etcdfake.Cluster) bool {
+// hangsInMinority reports whether an instance hangs, the group knows that, and its cluster has no quorum left.
+func (c *Checker) hangsInMinority(n *world.Node, cluster *etcdfake.Cluster) bool {
 	in, _ := c.world.Cloud.Instance(n.ID)
 	voters, _, holders := cluster.Voters()
 	return (n.Hung || n.Daemon.Paused) && in.Health == "Unhealthy" && holders < states.Quorum(voters)

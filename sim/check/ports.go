@@ -35,7 +35,7 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 		if n.RanBefore == s.Minor {
 			n.RanBefore = states.MinorVersion{}
 		}
-		if n.Etcd.Process().Inspect().Reason != states.ExitStopped && !d.excuses(secondDaemon, n.Second != nil) {
+		if n.Etcd.Process().Inspect().Reason != states.ExitStopped {
 			d.count(callStart, nil)
 		}
 		return p.Process.Start(s)

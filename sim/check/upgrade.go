@@ -97,7 +97,7 @@ func changesOneServer(c *Command) error {
 	d, owner := c.daemon, cluster.UpgradeOwner()
 	switch {
 	case !ran.Known() || ran == c.start.Minor || owner == n.ID:
-	case !slices.ContainsFunc(cluster.Members(), func(m states.Member) bool { return m.Address == n.Address }): // the leader removes a member before it releases its lock
+	case d.excuses(removedWithLock, !slices.ContainsFunc(cluster.Members(), func(m states.Member) bool { return m.Address == n.Address })):
 	case d.excuses(recordNamesOtherMinor, n.RanBefore.Known() || n.DataDamaged), d.excuses(secondDaemon, n.Second != nil):
 	default:
 		return fmt.Errorf("%s starts etcd %s on data of %s, but %q holds the upgrade lock", n, c.start.Minor, ran, owner)

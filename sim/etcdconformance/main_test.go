@@ -78,14 +78,7 @@ func TestReal(t *testing.T) {
 				if c.on(minor) {
 					t.Run(c.name, func(t *testing.T) {
 						t.Parallel()
-						// Real servers elect and connect in real time, so a case can fail because the machine is busy. It is
-						// repeated once on new servers, and must pass then.
-						diff := c.diff(t, newReal(t, minor, c.snapshots))
-						if diff == "" {
-							return
-						}
-						t.Logf("repeated: %s", diff)
-						if diff = c.diff(t, newReal(t, minor, c.snapshots)); diff != "" {
+						if diff := c.diff(t, newReal(t, minor, c.snapshots)); diff != "" {
 							t.Error(diff)
 						}
 					})
