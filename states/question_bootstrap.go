@@ -142,10 +142,10 @@ const totalLossWait = 2 * time.Minute
 // the members of the lost cluster are stopped when they find out. EC2 lists an instance as lost
 // while it still shuts down, and may still archive changes. When all others have been launched,
 // that is over. But a member that the claim does not list yet may have survived, and only be down
-// for a moment.
+// for a moment. So may one that is marked unhealthy: if it refuses connections, it does not hang.
 func (t *turn) restoreWait() time.Duration {
 	switch {
-	case slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.Served }):
+	case slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.Served || p.Answers == No && t.Claim.Record.Has(p.InstanceID) }):
 		return totalLossWait
 	case t.countUp() < t.Group.Desired:
 		return time.Minute

@@ -101,9 +101,10 @@ func (t *turn) mayRegroup(voters VoterSet) bool {
 	})
 }
 
-// isOutvoted reports whether this member can be a quorum neither of the voters that it knew, nor of the group.
+// isOutvoted reports whether this member can be a quorum of no set of voters that it knows of. Each
+// can lack a voter: the record can be lost, the claim old, and Auto Scaling can omit an instance.
 func (t *turn) isOutvoted() bool {
-	return t.Group.Known == Yes && !t.mayRegroup(t.recordedVoters()) && !t.mayRegroup(t.groupVoters())
+	return t.Group.Known == Yes && !slices.ContainsFunc([]VoterSet{t.recordedVoters(), t.claimedVoters(), t.groupVoters()}, t.mayRegroup)
 }
 
 // mayBeElsewhere reports whether a quorum of these voters may be outside the member list.

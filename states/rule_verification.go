@@ -35,7 +35,7 @@ func (t *turn) verifyArchive(v *verdict) {
 	}
 	due := later(last.Time.Add(verifyInterval), t.entered).Add(time.Duration(t.verifiers()) * verifyPatience)
 	due = later(due, last.Failed.Add(verifyRetry))
-	if !last.Running && t.Cluster.Known == Yes && local.Serves() && !t.Now.Before(due) {
+	if !last.Running && t.Cluster.Known == Yes && local.Serves() && !t.Now.Before(due) && !t.suspectsFork() { // another history would look like damage
 		v.commands = append(v.commands, VerifyArchive{})
 	}
 }

@@ -24,6 +24,7 @@ type Checker struct {
 	seen      int                 // incidents of the fake etcd that were checked
 	incidents []etcdfake.Incident // those since the last event
 	serving   map[uint64]bool     // the clusters that have ever served
+	disowned  map[uint64]bool     // the clusters that a daemon has named as replaced in the claim
 	upgrade   upgrade
 	goals     goals
 	archived  archived
@@ -38,7 +39,8 @@ type Checker struct {
 // New returns the checks of a world.
 func New(w *world.World) *Checker {
 	return &Checker{
-		world: w, daemons: map[*world.Daemon]*daemon{}, instances: map[*world.Node]*instance{}, serving: map[uint64]bool{},
+		world: w, daemons: map[*world.Daemon]*daemon{}, instances: map[*world.Node]*instance{},
+		serving: map[uint64]bool{}, disowned: map[uint64]bool{},
 		archived: archived{
 			objects: map[string][]byte{}, folders: map[string]*folder{}, heads: map[string]ledger.Write{},
 			restored: map[uint64]bool{}, flushed: map[string]uint64{},

@@ -38,7 +38,7 @@ func (c *Checker) oneCluster() error {
 			}
 			switch {
 			case c.excuses(clusterWasReplaced, c.world.History.Replaced[id]), c.excuses(pausedWithoutServer, c.downForLong(n)):
-			case c.excuses(hungMinority, c.hangsInMinority(n, c.world.Etcd.Cluster(id))):
+			case c.excuses(unhealthyMinority, c.failsInMinority(n, c.world.Etcd.Cluster(id))):
 			default:
 				return fmt.Errorf("cluster %x serves while %s still has data of cluster %x", cluster.ID(), n, id)
 			}
@@ -54,11 +54,11 @@ func (c *Checker) downForLong(n *world.Node) bool {
 	return !n.Etcd.Running() && n.Daemon.Paused && c.world.Time().Sub(n.Etcd.Process().Inspect().Exited) > lossProof
 }
 
-// hangsInMinority reports whether an instance hangs, the group knows that, and its cluster has no quorum left.
-func (c *Checker) hangsInMinority(n *world.Node, cluster *etcdfake.Cluster) bool {
+// failsInMinority reports whether the group has marked an instance unhealthy, and its cluster has no quorum left.
+func (c *Checker) failsInMinority(n *world.Node, cluster *etcdfake.Cluster) bool {
 	in, _ := c.world.Cloud.Instance(n.ID)
 	voters, _, holders := cluster.Voters()
-	return (n.Hung || n.Daemon.Paused) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
+	return (n.Hung || n.Daemon.Paused || !n.Etcd.Running()) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
 }
 
 // losesNoData is S2, and oneServerEach is S4: the fake etcd reports both.

@@ -16,7 +16,7 @@ func newExcuse(invariant, when string) *excuse {
 
 var (
 	pausedWithoutServer    = newExcuse("S1", "a paused daemon has left the old data without a server for two minutes")
-	hungMinority           = newExcuse("S1", "the old data is on a minority that hangs, and that the group has marked unhealthy")
+	unhealthyMinority      = newExcuse("S1", "the old data is on a minority that hangs or runs no server, and that the group has marked unhealthy")
 	neverServed            = newExcuse("S2", "the cluster has never served, so it has no write to lose")
 	majorityDestroyed      = newExcuse("S2", "faults have destroyed the data of a majority of the voters")
 	recordNamesOtherMinor  = newExcuse("S3", "a fault has damaged the record of the minor version, or replaced the data")
@@ -43,7 +43,7 @@ var (
 	foreignDataWaits       = newExcuse("L4", "the data belongs to another instance or was replaced by hand, and there is no quorum")
 	lastMemberTerminated   = newExcuse("L7", "the last member was terminated too, so a new cluster may form")
 	writerHindered         = newExcuse("A3", "no daemon leads, a request has failed or was slow, or the database is large")
-	forcedMemberWaits      = newExcuse("A3", "the cluster began with a forced member, and former voters are not terminated")
+	forcedMemberWaits      = newExcuse("A3", "the leader may have been forced, and former voters are not terminated, or AWS does not answer whether they are")
 )
 
 // excuses reports whether an excuse applies, and counts it if it does.

@@ -28,6 +28,7 @@ const gateAge = 4 * time.Second
 // noteUpgrade notes whether the gate is open, and which servers serve again.
 func (c *Checker) noteUpgrade(cluster *etcdfake.Cluster) {
 	u := &c.upgrade
+	u.locked = u.locked && cluster.Key(effects.UpgradeLockKey).Revision != 0 // also if it was released while a daemon was paused, or in another history
 	if !u.locked {
 		return
 	}
@@ -62,7 +63,7 @@ func (c *Command) stopsForUpgrade() *states.Member {
 	if c.name != stopEtcd || c.daemon.process.Stopping || m == nil || !n.Etcd.Running() || n.Etcd.Process().Inspect().Stopping || ending(n) {
 		return nil
 	}
-	if cluster, runs := n.Etcd.MemberID(); runs != m.ID || c.daemon.world.History.Replaced[cluster] {
+	if cluster, runs := n.Etcd.MemberID(); runs != m.ID || c.daemon.world.History.Replaced[cluster] || c.daemon.check.disowned[cluster] {
 		return nil // its server runs as another's member, on a copy of that one's data, or in a cluster that was replaced
 	}
 	return m
