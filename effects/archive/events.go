@@ -53,6 +53,14 @@ type events struct {
 	told    time.Time       // and when it ended
 	missed  int64           // a second in Unix time: what the watch had not delivered then was written after it began
 	heard   time.Time       // when a watch last delivered a new revision
+	listed  listing
+}
+
+// listing is the last look for a later folder.
+type listing struct {
+	at       time.Time
+	revision int64 // the end of the archive then
+	moves    int   // how often one was found
 }
 
 // pending are the events for the next object.
@@ -249,6 +257,9 @@ func (s *session) run(ctx context.Context) error {
 		}
 		if s.stalled() {
 			return errStalled
+		}
+		if err := s.checkFolder(ctx); err != nil {
+			return err
 		}
 	}
 }

@@ -315,3 +315,35 @@ func TestWriter_ContinuesEarlierArchives(t *testing.T) {
 		b.restores(4, b.etcd.revision())
 	})
 }
+
+// A restore takes the folder with the highest number, so the cluster must not continue in another.
+func TestWriter_ExclusiveEndsInTheLastFolder(t *testing.T) {
+	exclusive := func(c *Config) { c.Exclusive = true }
+	for name, whileRunning := range map[string]bool{"another folder begins while it runs": true, "it finds another folder at its start": false} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.write(5, 0)
+				_, stop := b.run(exclusive)
+				time.Sleep(20 * time.Second)
+				if !whileRunning {
+					stop()
+				}
+				other := b.twin()
+				other.etcd.put("another history", "k")
+				if folder, _ := other.archived(exclusive); folder != "00000000000000c1-002" {
+					b.Fatalf("the other writer has the folder %s", folder)
+				}
+				if !whileRunning {
+					_, stop = b.run(exclusive)
+				}
+				b.write(3, time.Second)
+				time.Sleep(80 * time.Second)
+				stop()
+				revision, value, err := restoreValue(b.T, b.store, Target{Cluster: "00000000000000c1"}, "k")
+				if err != nil || revision != b.etcd.revision() || value != number(revision) {
+					b.Errorf("a restore has revision %d with %q instead of %d: %v", revision, value, b.etcd.revision(), err)
+				}
+			})
+		})
+	}
+}

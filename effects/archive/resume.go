@@ -170,13 +170,13 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
-	if w.NoteFolders { // before the first object of the next folder, after which no search comes here
+	if w.Exclusive { // before the first object of the next folder, after which no search comes here
 		if err := noteFolders(ctx, w.Store, f.others); err != nil {
 			return fmt.Errorf("write to the store: %w", err)
 		}
 	}
 	switch {
-	case f.own != nil:
+	case f.own != nil && (!w.Exclusive || f.own.folder == f.newest):
 	case f.reason == nil:
 		f.own = &end{folder: ClusterID(cluster)}
 	default:
@@ -184,6 +184,29 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 		w.Log.Error().Err(f.reason).Str("before", f.newest).Str("folder", f.own.folder).Msg("archive: beginning a new folder")
 	}
 	return w.enter(ctx, cluster, f.own)
+}
+
+// folderInterval is how often an exclusive writer looks for a later folder while the cluster changes.
+const folderInterval = time.Minute
+
+// checkFolder returns an error if another writer has begun a later folder: the one of the last leader
+// may have found nothing left to compare. If two histories compete, the checks become rarer.
+func (w *Writer) checkFolder(ctx context.Context) error {
+	now := w.Clock.Now()
+	if !w.Exclusive || w.head.last == w.listed.revision || now.Sub(w.listed.at) < folderInterval<<w.listed.moves {
+		return nil
+	}
+	w.listed.at = now
+	folders, err := w.Store.Folders(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // the events matter more, and their requests report a store that fails
+	}
+	w.listed.revision = w.head.last
+	if !slices.ContainsFunc(folders, func(f string) bool { return clusterOf(f) == clusterOf(w.folder) && f > w.folder }) {
+		return nil
+	}
+	w.listed.moves = min(w.listed.moves+1, 10)
+	return fmt.Errorf("%w: another writer has begun a later folder than %s", errOther, w.folder)
 }
 
 // enter continues the archive in a folder.

@@ -261,7 +261,7 @@ func TestWriter_LostRevisionsBeginNewHistory(t *testing.T) {
 				for range since {
 					b.etcd.put("another history", "k")
 				}
-				_, stop = b.run(func(c *Config) { c.NoteFolders = true })
+				_, stop = b.run(func(c *Config) { c.Exclusive = true })
 				time.Sleep(20 * time.Second)
 				b.write(10, time.Second)
 				stop()
