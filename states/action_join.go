@@ -11,12 +11,15 @@ func (t *turn) finishJoin() []Command {
 	me, ok := t.Cluster.Member(local.MemberID)
 	voter := t.Cluster.Known == Yes && ok && !me.Learner && me.Started()
 	voters := votersToRecord(t.Cluster.Members).String()
+	if voters != t.Disk.KnownVoters && t.suspectsFork() { // the record is the only evidence
+		voters = t.Disk.KnownVoters
+	}
 	switch {
 	case voter && !t.Disk.Joined:
 		// The lock is released even if its owner is unknown: a daemon that died right after the
 		// promotion may have left it.
 		return []Command{RecordJoined{voters}, ReleaseJoinLock{}}
-	case voter && t.Disk.KnownVoters != voters && !t.suspectsFork():
+	case voter && t.Disk.KnownVoters != voters:
 		return append([]Command{RecordJoined{voters}}, t.releaseJoinLock()...)
 	default:
 		return t.releaseJoinLock()

@@ -59,9 +59,15 @@ func (t *turn) mayEndWithGroup() bool {
 // such an instance.
 func (t *turn) mustRestart() bool {
 	reason := t.Process.Reason
-	removed := t.removed() == Yes && (reason == ExitRemoved || t.isContinued())
+	removed := t.isReleased() && (reason == ExitRemoved || t.isContinued())
 	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() && !t.origin().isObsolete() &&
 		!removed && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
+}
+
+// isReleased reports whether this member was removed, and the voters that it knew do not need it:
+// a forced member lists it no more either.
+func (t *turn) isReleased() bool {
+	return t.removed() == Yes && (t.isContinued() || !t.mayRegroup(t.recordedVoters()))
 }
 
 // terminationUnclear reports whether the operating system may have stopped the daemon because the

@@ -50,7 +50,7 @@ func (t *turn) leave() verdict {
 
 // recordLeft records that this member has left, because the next daemon may find no member to ask.
 func (t *turn) recordLeft() []Command {
-	if t.Ending.Terminating != Yes || !t.Disk.Joined || t.removed() != Yes || t.hasLeft() {
+	if t.Ending.Terminating != Yes || !t.Disk.Joined || !t.isReleased() || t.hasLeft() {
 		return nil
 	}
 	return []Command{RecordJoined{votersToRecord(t.Cluster.Members).String()}}
