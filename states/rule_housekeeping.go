@@ -131,11 +131,14 @@ func (t *turn) reportMembers(v *verdict) {
 		if m.Health == Yes && !m.Learner {
 			continue
 		}
-		v.needs.Cluster = fast
 		since := t.Now.Sub(m.Unhealthy)
 		if m.Unhealthy.IsZero() {
 			since = 0 // not checked, or a healthy learner
 		}
+		if since < reportAfter {
+			v.needs.Cluster = fast
+		}
+		atMost(&v.needs.Cluster, medium) // it can last for days, and each round is a linearizable read of every member
 		v.needs.Group = min(v.needs.Group, paceAfter(since))
 		if m.Health != No || m.Ours() && t.Group.Terminated(m.Key()) == Yes {
 			continue
