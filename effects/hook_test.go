@@ -163,6 +163,7 @@ func TestCompleteHook(t *testing.T) {
 		if failed := r.fails(states.CompleteHook{Hook: states.Terminating, Why: "test"}); failed != "" {
 			t.Fatal(failed)
 		}
+		r.pass(repeatPause)
 		r.hookNow() // what the command has changed is looked at first
 	}
 	if r.lifecycle() == "Terminating:Wait" {
@@ -226,6 +227,7 @@ func TestReplaceInstance(t *testing.T) {
 	if in, _ := r.cloud.Instance(r.ids[1]); in.Health != "Unhealthy" && !strings.HasPrefix(in.Lifecycle, "Terminat") {
 		t.Errorf("%+v", in)
 	}
+	r.pass(repeatPause)
 	r.hookNow() // what the command has changed is looked at first
 	r.failing("autoscaling")
 	if failed := r.fails(states.ReplaceInstance{ID: r.ids[1], Why: "test"}); failed == "" {

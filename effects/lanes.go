@@ -3,6 +3,7 @@ package effects
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"regexp"
 	"strings"
 	"time"
@@ -13,7 +14,7 @@ import (
 // lane runs the commands for one outside system in order.
 type lane struct {
 	busy     bool
-	batch    []states.Command // under way while it is busy
+	batch    []states.Command // under way while it is busy, or else the last one
 	done     time.Time        // when its last batch ended
 	failures int              // in a row
 }
@@ -44,6 +45,17 @@ func (e *Effects) open(l states.Lane) bool {
 	return true
 }
 
+// repeatPause is how long a lane of AWS waits before it repeats commands that have succeeded.
+const repeatPause = 2 * time.Second
+
+// repeats reports whether a batch has succeeded a moment ago. AWS can show the old state for minutes,
+// and an instance stays in Pending:Wait while the hook of another tool holds it. Each success is
+// followed by a read at once, so the daemon would use up the request limit of the account.
+func (e *Effects) repeats(l states.Lane, batch []states.Command) bool {
+	lane := &e.lanes[l]
+	return l != states.LaneCluster && lane.failures == 0 && e.Now().Sub(lane.done) < repeatPause && reflect.DeepEqual(batch, lane.batch)
+}
+
 // commandTimeout bounds the commands that a lane takes in one turn. It is longer than etcd's own limit for a membership change (5 s, and 2
 // election timeouts), after which etcd knows no more about the outcome than the caller does.
 var commandTimeout = [states.Lanes]time.Duration{states.LaneCluster: 8 * time.Second, states.LaneAWS: 15 * time.Second, states.LaneGroup: 10 * time.Second, states.LaneIngress: 10 * time.Second}
@@ -70,7 +82,7 @@ func (e *Effects) executeLane(l states.Lane, commands []states.Command) {
 			e.note(states.CommandFailing, kind(c), e.executeLocal(c), false)
 			e.facts.Disk.State = states.DiskUnknown // look again
 		}
-	case e.open(l):
+	case e.open(l) && !e.repeats(l, batch):
 		e.start(l, batch)
 	}
 }
@@ -122,7 +134,7 @@ func (e *Effects) start(l states.Lane, batch []states.Command) {
 }
 
 func (l *lane) ended(now time.Time, failed bool) {
-	l.busy, l.batch, l.done = false, nil, now
+	l.busy, l.done = false, now
 	if failed {
 		l.failures++
 	} else {

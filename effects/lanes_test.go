@@ -140,6 +140,25 @@ func TestLane_PausesAfterFailures(t *testing.T) {
 	}
 }
 
+// The group can still show that a hook holds the instance, and then every decision has the command.
+func TestLane_PausesBeforeRepeatingSuccess(t *testing.T) {
+	r := newRig(t, nil)
+	r.know()
+	r.hold = true
+	sent := 0
+	for range 100 {
+		r.Execute([]states.Command{states.CompleteHook{Hook: states.Launching}})
+		sent += len(r.Busy())
+		r.deliver()
+		r.pass(100 * time.Millisecond)
+		r.turn(states.Needs{})
+		r.deliver()
+	}
+	if sent != 5 {
+		t.Errorf("%d requests in 10 s", sent)
+	}
+}
+
 // etcd refuses changes for 5 s after any connection was made, so it is asked again soon.
 func TestLane_PausesBrieflyForCluster(t *testing.T) {
 	r := newRig(t, nil)
