@@ -33,6 +33,7 @@ var (
 	clusterWasReplaced     = newExcuse("S1, C1", "the cluster was replaced by a restore or a recovery")
 	noLearners             = newExcuse("C1", "a cluster of one member without learners gets its second voter")
 	recoveredJustNow       = newExcuse("C3", "the member has been healthy again for less than 30 s")
+	clientPortCut          = newExcuse("C3", "a partition has cut the client port of the member off until less than 30 s ago")
 	joinLockLost           = newExcuse("C4, C5, C10", "the join lock has expired, or an operator has deleted it")
 	noLocksWhileFull       = newExcuse("C7, C8", "etcd grants no lock while its database is full")
 	noTimeToArchive        = newExcuse("C11", "the daemon was asked to stop, or has tried to archive for five minutes")

@@ -40,7 +40,8 @@ func sparesOthers(c *Command) error {
 	if c.replaces() {
 		seen := d.check.instance(d.world.Node(c.instance))
 		isVoter := slices.ContainsFunc(c.before.members, func(m states.Member) bool { return !m.Learner && m.Key() == c.instance })
-		if age := d.world.Now - seen.since; isVoter && seen.healthy && !d.excuses(recoveredJustNow, age <= healthAge) && !d.wasPaused() {
+		age, cut := d.world.Now-seen.since, seen.cut || seen.cutUntil > 0 && d.world.Now-seen.cutUntil <= healthAge
+		if isVoter && seen.healthy && !d.excuses(recoveredJustNow, age <= healthAge) && !d.excuses(clientPortCut, cut) && !d.wasPaused() {
 			return fmt.Errorf("%s replaces %s, whose member has been healthy for %s", d.node, c.instance, age)
 		}
 	}

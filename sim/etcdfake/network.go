@@ -3,6 +3,7 @@ package etcdfake
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -105,6 +106,11 @@ func (w *World) heal(l link, ports Port) {
 
 func (w *World) isCut(from, to string, port Port) bool {
 	return len(w.links) > 0 && w.links[link{from, to}].cut&port != 0
+}
+
+// IsCutFromClients reports whether a partition cuts the client port of an address off, in either direction.
+func (w *World) IsCutFromClients(address string) bool {
+	return slices.ContainsFunc(w.cutLinks, func(l link) bool { return (l.from == address || l.to == address) && w.links[l].cut&ClientPort != 0 })
 }
 
 // linked reports whether two servers can exchange raft messages. One whose disk has stalled neither takes nor sends any: etcd saves its log
