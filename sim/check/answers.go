@@ -99,16 +99,16 @@ func knowsAfter(c *Command) error {
 		return d.knows("adds itself", 0, theMembers)
 	}
 	if c.lock && c.alone() {
-		if err := c.knowsLock("upgrade lock", c.before.locks.upgrade, c.after.upgrade); err != nil {
+		if err := c.knowsLock("upgrade lock", theGroup, c.before.locks.upgrade, c.after.upgrade); err != nil {
 			return err
 		}
-		return c.knowsLock("halt", c.before.locks.halt, c.after.halt)
+		return c.knowsLock("halt", 0, c.before.locks.halt, c.after.halt) // a server that fails must halt upgrades also while AWS is down
 	}
 	return nil
 }
 
 // knowsLock is C8 for a lock that the daemon takes, or takes away from an instance that was terminated.
-func (c *Command) knowsLock(what string, keyBefore, keyAfter effects.EtcdKey) error {
+func (c *Command) knowsLock(what string, toTake sources, keyBefore, keyAfter effects.EtcdKey) error {
 	before, after := effects.ParseUpgrade(keyBefore).Owner, effects.ParseUpgrade(keyAfter).Owner
 	switch {
 	case before == after:
@@ -116,7 +116,7 @@ func (c *Command) knowsLock(what string, keyBefore, keyAfter effects.EtcdKey) er
 	case before != "" && before != c.daemon.node.ID:
 		return c.daemon.knows("takes the "+what+" away from "+before, theGroup|theLocks, 0)
 	case after != "":
-		return c.daemon.knows("takes the "+what, theGroup|theLocks|theMembers, 0)
+		return c.daemon.knows("takes the "+what, toTake|theLocks|theMembers, 0)
 	}
 	return nil
 }
