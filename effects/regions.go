@@ -237,14 +237,19 @@ func mergeRegions(seen []regionSeen) states.Group {
 		g.Desired += r.desired
 		g.Instances = append(g.Instances, r.instances...)
 	}
-	slices.SortFunc(g.Instances, func(a, b states.Instance) int { return strings.Compare(a.ID, b.ID) })
+	// A region whose EC2 fails also has entries for the members of the others; see [groupQuery.keepUnread].
+	// The entry with an availability zone is the real one, and else the one that has left last counts.
+	slices.SortFunc(g.Instances, func(a, b states.Instance) int {
+		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(b.AvailabilityZone, a.AvailabilityZone), b.Left.Compare(a.Left))
+	})
+	g.Instances = slices.CompactFunc(g.Instances, func(a, b states.Instance) bool { return a.ID == b.ID })
 	return g
 }
 
 // autoScalingOf returns Auto Scaling of the region that an instance is in.
 func (e *Effects) autoScalingOf(id string) AutoScaling {
 	for i := range e.otherRegions {
-		if slices.ContainsFunc(e.regions[1+i].instances, func(in states.Instance) bool { return in.ID == id }) {
+		if slices.ContainsFunc(e.regions[1+i].instances, func(in states.Instance) bool { return in.ID == id && in.AvailabilityZone != "" }) {
 			return e.otherRegions[i].AutoScaling
 		}
 	}

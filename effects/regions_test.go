@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -349,5 +350,27 @@ func TestAskGroup_InstanceInOtherRegionUnknownToEC2(t *testing.T) {
 	g := r.look()
 	if i, ok := g.Instance(far); !ok || !i.OtherRegion || i.Address != "" {
 		t.Errorf("%+v", i)
+	}
+}
+
+// EC2 is asked for every member in every region, and an error does not say whether it has the instance.
+func TestAskGroup_ErrorInOneRegionSaysNothingOfTheOthers(t *testing.T) {
+	r := spanning(t, nil)
+	r.know()
+	far, near := in(r, "eu-west-1")[0], r.ids[1]
+	r.facts.Cluster.Members = []states.Member{{ID: 1, Name: far}, {ID: 2, Name: near}}
+	r.fault = func(c awsfake.Call) awsfake.Fault {
+		in, ok := c.Input.(*ec2.DescribeInstancesInput)
+		if foreign := map[string]string{"eu-central-1": far, "eu-west-1": near}[c.Region]; ok && (len(in.InstanceIds) == 0 || in.InstanceIds[0] == foreign) {
+			return awsfake.Fault{Err: awsfake.Error("InternalError", "An internal error has occurred")}
+		}
+		return awsfake.Fault{}
+	}
+	g := r.look()
+	if len(g.Instances) != 5 || slices.ContainsFunc(g.Instances, func(i states.Instance) bool { return !i.InGroup || !i.Left.IsZero() }) {
+		t.Errorf("%+v", g.Instances)
+	}
+	if failed := r.fails(states.ReplaceInstance{ID: near, Why: "test"}); strings.Contains(failed, "replace instance") {
+		t.Error(failed)
 	}
 }
