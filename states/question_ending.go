@@ -46,11 +46,11 @@ func (t *turn) hasUnarchivedWrites() bool {
 	return t.Archive.Configured && !t.Archive.Finished && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == ended)
 }
 
-// mayEndWithGroup reports whether a voter that has not left its cluster is being terminated, and the
-// desired capacity is 0 or could not be read since.
+// mayEndWithGroup reports whether a member that has not left its cluster is being terminated, and the
+// desired capacity is 0 or could not be read since. The record may not say that it is a voter.
 func (t *turn) mayEndWithGroup() bool {
 	mayBeZero := t.Group.At.Before(t.entered) || t.Group.Desired == 0
-	return t.Ending.Terminating == Yes && mayBeZero && t.Disk.Joined && !t.hasLeft() && t.removed() != Yes && t.origin() == continues
+	return t.Ending.Terminating == Yes && mayBeZero && !t.hasLeft() && t.removed() != Yes && t.origin() == continues
 }
 
 // mustRestart reports whether a server that ended by itself is restarted for the remaining time.
