@@ -31,7 +31,7 @@ func (t *turn) discover() verdict {
 		return t.discoverStray(t.origin())
 	case t.Process.Running == Yes:
 		return move(FoundData, "adopting the running etcd")
-	case t.Disk.State == DiskMember && t.Claim.Store != ClaimNowhere && t.Claim.Known != Yes && t.Now.Sub(t.entered) < claimFence:
+	case t.Disk.State == DiskMember && t.claimIsUnread() && t.Now.Sub(t.entered) < claimFence:
 		return wait("found the data of a member: reading the bootstrap claim before it starts")
 	case t.Disk.State == DiskMember:
 		return move(FoundData, "found the data of a member: restarting it")
@@ -50,7 +50,7 @@ func (t *turn) discover() verdict {
 	switch {
 	case len(clusters) > 1:
 		return verdict{needs: needs, why: "found two clusters in this group: joining neither", reports: []Report{{TwoClusters, splitBrain(clusters)}}}
-	case len(clusters) == 1 && t.Claim.Store != ClaimNowhere && t.Claim.Known != Yes && t.Now.Sub(t.entered) < claimTimeout:
+	case len(clusters) == 1 && t.claimIsUnread() && t.Now.Sub(t.entered) < claimTimeout:
 		return wait("found a running cluster: reading the bootstrap claim before joining it")
 	case len(clusters) == 1 && t.startsLate(clusters[0]):
 		return move(BootstrapDue, "listed in the claim of a cluster that is forming")

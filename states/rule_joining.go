@@ -111,8 +111,7 @@ func (t *turn) addSelf(v *verdict, minor MinorVersion) {
 		v.commands = t.releaseJoinLock()
 		return
 	}
-	unread := t.Claim.Store != ClaimNowhere && t.Claim.Known != Yes // then any instance may be in it
-	if t.mayContinueElsewhere(t.claimedVoters()) || unread && t.mayContinueElsewhere(t.groupVoters()) {
+	if t.mayContinueElsewhere(t.claimedVoters()) || t.claimIsUnread() && t.mayContinueElsewhere(t.groupVoters()) { // any instance may be in it
 		v.why, v.commands = "waiting: the member list lacks most members of the claim, which may still be the cluster", t.releaseJoinLock()
 		v.needs.Zone = slow
 		return
