@@ -11,9 +11,7 @@ func (t *turn) finishJoin() []Command {
 	me, ok := t.Cluster.Member(local.MemberID)
 	voter := t.Cluster.Known == Yes && ok && !me.Learner && me.Started()
 	voters := votersToRecord(t.Cluster.Members).String()
-	// A list of one voter may be a forced one. If the record is lost, only the claim shows that.
-	unproven := t.Disk.KnownVoters == "" && len(t.Cluster.Members) == 1 && t.claimIsUnread()
-	if voters != t.Disk.KnownVoters && (unproven || t.suspectsFork()) {
+	if voters != t.Disk.KnownVoters && t.suspectsFork() { // the record is the evidence
 		voters = t.Disk.KnownVoters
 	}
 	switch {

@@ -142,6 +142,9 @@ func (t *turn) runsListed() bool {
 // recorded one. Another forced member is a quorum by itself.
 func (t *turn) hasLostVoters() bool {
 	recorded := t.recordedVoters()
+	if len(recorded) == 0 && len(t.Cluster.Members) == 1 && t.claimIsUnread() {
+		return true // without a record, only the claim shows whether there were others
+	}
 	return !t.Cluster.continuesVoters(recorded) && (t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()) || t.hasRivalSince(time.Time{}))
 }
 
