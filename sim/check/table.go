@@ -27,7 +27,7 @@ var checks = []Check{
 	{ID: "S1", Event: (*Checker).oneCluster, Says: "a second cluster never serves while an instance that is not terminated has a voter's data of the first, and the first never serves beside the second"},
 	{ID: "S2", Event: (*Checker).losesNoData, Before: keepsMajorityOfData, Says: "no acknowledged write is lost, no member returns under its old ID with an empty disk, and no readable data that makes the majority is set aside"},
 	{ID: "S3", Before: changesOneServer, Says: "no voter's server is stopped for an upgrade while another that was stopped so does not serve yet, and only the holder of the upgrade lock starts another minor than ran on the data"},
-	{ID: "S4", Event: (*Checker).oneServerEach, Says: "no two servers run as the same member, and none runs on data that was restored or copied by hand under the record of its member"},
+	{ID: "S4", Event: (*Checker).oneServerEach, Says: "no two servers run as the same member, and no daemon starts one on data that was restored or copied by hand under the record of its member"},
 	{ID: "S6", Event: (*Checker).versionsFit, Says: "the servers of a cluster run the same minor or neighbours, and the cluster version changes by one minor, and back only during a downgrade"},
 	{ID: "S7", After: publishesVoters, Says: "the DNS address record is never empty, and has addresses of voters only"},
 	{ID: "S8", After: explainsRecord, Says: "the record beside the data, the member list and the upgrade lock fit together, as the allow-list in record.go says"},

@@ -33,7 +33,7 @@ func (p *process) boot() {
 	}
 	p.up, p.first, p.disk.ran = w.Now(), p.disk.snapshot, p.version
 	p.disk.plain = p.disk.plain && p.older(3, 0)
-	if p.disk.swapped() {
+	if p.disk.swapped() && !p.byHand {
 		w.report(SwappedData, p.disk.cluster, p.disk.member, p.node.ID)
 	}
 	p.disk.cluster.entered(p)

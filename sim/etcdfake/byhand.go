@@ -19,9 +19,14 @@ func (w *World) Force(instanceID string) (done bool) {
 	d := n.disk
 	d.cluster = d.cluster.fork(d)
 	d.applied, d.late = 0, nil
-	return processView{n}.Start(states.StartEtcd{
-		Name: n.ID, Address: n.Address, Minor: d.ran.MinorOf(), State: states.ClusterRestart, Encryption: d.encryption,
-	}) == nil
+	start := states.StartEtcd{Name: n.ID, Address: n.Address, Minor: d.ran.MinorOf(), State: states.ClusterRestart, Encryption: d.encryption}
+	if (processView{n}).Start(start) != nil {
+		return false
+	}
+	if n.proc != nil {
+		n.proc.byHand = true
+	}
+	return true
 }
 
 // fork makes a second history under the ID of the cluster. It has the log of one member up to now, and that member alone. Its server

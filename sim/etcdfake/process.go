@@ -22,6 +22,7 @@ type process struct {
 	exits    time.Time // when it will exit; zero: it does not
 	reason   states.ExitReason
 	detail   string
+	byHand   bool // an operator has started it
 	stopping bool
 	hung     bool
 	stalled  bool // its client port does not answer
