@@ -62,7 +62,8 @@ func refused(o *Observation, s State, c Command) string {
 		recent := !o.Verification.Time.IsZero() && o.Now.Sub(o.Verification.Time) < 6*time.Hour
 		return unless(o.Verification.Known && !o.Verification.Running && !recent && o.Cluster.Local.Serves() && (s == Running || s == LeadingHousekeeping), "not a voter, or not due")
 	case FinishArchive:
-		return unless(o.Archive.Configured && !o.Archive.Running && o.Process.Running == No && o.Ending.Terminating == Yes && o.Group.Desired == 0, "the cluster goes on, or a writer runs")
+		mayBeZero := o.Group.Desired == 0 || o.Group.At.Before(o.Now) // the group may have been scaled to zero since it was read
+		return unless(o.Archive.Configured && !o.Archive.Running && o.Process.Running == No && o.Ending.Terminating == Yes && mayBeZero, "the cluster goes on, or a writer runs")
 	case CreateClaim, UpdateClaim:
 		if c, update := c.(UpdateClaim); update && c.New.Restore.Kept {
 			return refusedRecovery(o, s, c)

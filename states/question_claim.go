@@ -54,6 +54,22 @@ func (t *turn) replacedClusters() []uint64 {
 	return slices.DeleteFunc(list, func(id uint64) bool { return id == t.Cluster.ID })
 }
 
+// restoredFrom returns where the data of this cluster is in the archive. If an old claim was put
+// back, the data is that of a later cluster, which its history lists and the claim does not.
+func (t *turn) restoredFrom() Restore {
+	r, history := &t.Claim.Record, t.Cluster.History.Clusters
+	from := r.Restore
+	from.Kept = false
+	if i := slices.Index(history, from.Cluster); i >= 0 {
+		for _, id := range history[i+1:] {
+			if id != t.Cluster.ID && !r.replaces(id) {
+				from.Cluster, from.Revision = id, 0
+			}
+		}
+	}
+	return from
+}
+
 // restoresAfterLoss reports whether a new cluster after a total loss starts with data from the
 // archive. A restore that has begun is continued, whatever the setting is.
 func (t *turn) restoresAfterLoss() bool {

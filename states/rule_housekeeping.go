@@ -203,8 +203,7 @@ func (t *turn) updateClaim(v *verdict) {
 		want.Token = c.Record.Token
 	}
 	if ours && t.Archive.Configured && t.Archive.Complete.IsZero() { // after a total loss now, the cluster begins once more with the same data
-		want.Restore = c.Record.Restore
-		want.Restore.Kept = false
+		want.Restore = t.restoredFrom()
 	}
 	switch {
 	case len(want.Members) == 0: // a list without the leader itself is an invalid answer
