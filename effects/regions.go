@@ -238,7 +238,7 @@ func mergeRegions(seen []regionSeen) states.Group {
 		g.Instances = append(g.Instances, r.instances...)
 	}
 	// A region whose EC2 fails also has entries for the members of the others; see [groupQuery.keepUnread].
-	// The entry with an availability zone is the real one, and else the one that has left last counts.
+	// Only the instance's own region knows its availability zone, so that entry is kept. If none does, the latest Left is kept.
 	slices.SortFunc(g.Instances, func(a, b states.Instance) int {
 		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(b.AvailabilityZone, a.AvailabilityZone), b.Left.Compare(a.Left))
 	})

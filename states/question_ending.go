@@ -64,8 +64,8 @@ func (t *turn) mustRestart() bool {
 		!removed && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
 }
 
-// isReleased reports whether this member was removed, and the voters that it knew do not need it:
-// a forced member lists it no more either.
+// isReleased reports whether this member was removed, and the voters that it knew do not need it.
+// A list that lacks it is not enough, because that of a forced member lacks all others.
 func (t *turn) isReleased() bool {
 	return t.removed() == Yes && (t.isContinued() || !t.mayRegroup(t.recordedVoters()))
 }
