@@ -6,16 +6,19 @@ import (
 	"time"
 )
 
-// pause is the least time between two reads of a watch. A daemon that wakes up for each event costs a small machine 5 % of its writes, and events are archived
-// only every few seconds.
+// pause is the time between two reads of a watch that delivers little. A daemon that wakes up for each
+// event costs a small machine 5 % of its writes, and events are archived only every few seconds.
 const pause = 50 * time.Millisecond
 
-// pacedConn reads all that has arrived, and then rests. Meanwhile the kernel keeps what arrives.
+// pacedConn reads all that has arrived, and then rests. Meanwhile the kernel keeps what arrives, but
+// at first only 128 KiB of it (net.ipv4.tcp_rmem), and then the sender waits: 2.5 MB/s at the full
+// pause. So each read that fills the buffer halves the rest, and each other one makes it longer again.
 type pacedConn struct {
 	net.Conn
 	buffer [64 << 10]byte
 	unread []byte
 	next   time.Time
+	haste  time.Duration // by how much the rest is shorter than the pause
 }
 
 // dialPaced opens a connection for a watch.
@@ -35,8 +38,11 @@ func (c *pacedConn) Read(to []byte) (int, error) {
 			return 0, err
 		}
 		c.unread = c.buffer[:n]
-		if n < len(c.buffer) { // else more waits already
-			c.next = time.Now().Add(pause)
+		if rest := pause - c.haste; n == len(c.buffer) { // more waits already
+			c.haste += rest / 2
+		} else {
+			c.next = time.Now().Add(rest)
+			c.haste = max(0, c.haste-rest/4-50*time.Microsecond)
 		}
 	}
 	n := copy(to, c.unread)

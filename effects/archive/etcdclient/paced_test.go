@@ -66,3 +66,47 @@ func TestPacedConn_DoesNotRestWhileMoreWaits(t *testing.T) {
 		}
 	})
 }
+
+// windowed is a socket whose sender has much more, and waits for room in a buffer of Linux's initial size.
+type windowed struct {
+	net.Conn
+	waiting int
+	refill  time.Time
+}
+
+func (w *windowed) Read(to []byte) (int, error) {
+	if w.waiting == 0 {
+		time.Sleep(time.Until(w.refill))
+		w.waiting = 112 << 10
+	}
+	n := min(len(to), w.waiting)
+	w.waiting -= n
+	w.refill = time.Now().Add(200 * time.Microsecond)
+	return n, nil
+}
+
+func TestPacedConn_DoesNotHoldBackSender(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		if _, err := io.CopyN(io.Discard, &pacedConn{Conn: &windowed{}}, 100<<20); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(begun); took > time.Second {
+			t.Errorf("100 MiB took %s", took)
+		}
+	})
+}
+
+func TestPacedConn_RestsAgainAfterBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &pacedConn{Conn: full{}}
+		if _, err := io.CopyN(io.Discard, c, 100<<20); err != nil {
+			t.Fatal(err)
+		}
+		source := &slowly{begun: time.Now()}
+		c.Conn = source
+		if _, err := io.ReadAll(c); err != nil || source.reads > 60 {
+			t.Errorf("%d reads in a second: %v", source.reads, err)
+		}
+	})
+}

@@ -3,6 +3,7 @@
 package rigtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -135,9 +136,21 @@ func Open(ctx context.Context, t *testing.T, o rig.Options) *rig.Rig {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		if t.Failed() {
+			logDecisions(t, r)
+		}
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}
 	})
 	return r
+}
+
+// logDecisions prints the last decisions of the daemons, whose logs end with the test.
+func logDecisions(t *testing.T, r *rig.Rig) {
+	t.Helper()
+	decisions := r.Decisions()
+	for _, d := range decisions[max(0, len(decisions)-80):] {
+		t.Logf("%s %s %s: %s %q", d.At.Format("15:04:05.000"), d.Instance, cmp.Or(d.Report, d.To), cmp.Or(d.Why, d.Message), d.Commands)
+	}
 }
