@@ -18,6 +18,13 @@ const disarmPause = 2 * time.Second
 // countPause is how long the leader waits after a compaction, so that etcd can delete what was compacted.
 const countPause = time.Second
 
+// isRecountDue reports whether etcd is to count the space that the last compaction has freed. It frees
+// none before it has finished, or while a snapshot is read. So this is repeated, and the pause doubles.
+func (u *Upkeep) isRecountDue(now time.Time) bool {
+	last := later(u.CompactedAt, u.DisarmedAt)
+	return !u.CompactedAt.IsZero() && now.Sub(last) >= max(countPause, last.Sub(u.CompactedAt))
+}
+
 // clearNoSpace ends the alarm NOSPACE: after the leader has compacted, each member defragments its database, and the
 // leader disarms the alarm.
 //
@@ -40,7 +47,7 @@ func (t *turn) clearNoSpace(v *verdict) {
 		pause = compactPause
 	}
 	switch {
-	case leads && u.CompactedAt.After(u.DisarmedAt) && t.Now.Sub(u.CompactedAt) >= countPause:
+	case leads && u.isRecountDue(t.Now):
 		// etcd counts the space that its last write has freed only with the next one (seen with 3.7.4, for as long as
 		// no client wrote). To disarm the alarm is a write. If a database is still full, its next client raises it again.
 		v.commands = append(v.commands, Disarm{Alarm: noSpace})
