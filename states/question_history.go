@@ -143,7 +143,7 @@ func (t *turn) runsListed() bool {
 func (t *turn) hasLostVoters() bool {
 	recorded := t.recordedVoters()
 	if len(recorded) == 0 && len(t.Cluster.Members) == 1 && t.claimIsUnread() {
-		return true // without a record, only the claim shows whether there were others
+		return t.Group.Known != Yes || t.mayBeElsewhere(t.groupVoters()) // any instance may have been a voter
 	}
 	return !t.Cluster.continuesVoters(recorded) && (t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()) || t.hasRivalSince(time.Time{}))
 }
