@@ -155,6 +155,8 @@ type Local struct {
 // Serves reports whether the server answers, is a voter, and knows a leader.
 func (l *Local) Serves() bool { return l.hasLeader() && !l.Learner }
 
+func (l *Local) leads() bool { return l.hasLeader() && l.Leader == l.MemberID }
+
 func (l *Local) hasLeader() bool { return l.Answers == Yes && l.Leader != 0 }
 
 // Peer is the answer of another instance on its peer port (GET /members and /version, which need

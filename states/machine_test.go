@@ -79,7 +79,7 @@ func TestRandomLosses(t *testing.T) {
 			r.loseQuorum(&o)
 			d, err := m.Step(&o)
 			if err == nil {
-				err = checkDecision(&o, &d)
+				err = checkDecision(&o, &d, m.memory.entered)
 			}
 			if err != nil {
 				t.Fatalf("seed %d, turn %d, in %s (%s): %v\n%+v", seed, turn, d.To, d.Why, err, o)
@@ -119,7 +119,7 @@ func checkStepsWith(data []byte, also func(*Decision)) error {
 		if e, err := other.Step(&again); err != nil || !reflect.DeepEqual(d, e) || one.memory != other.memory {
 			return fmt.Errorf("turn %d: the same observations, but two decisions:\n%+v\n%+v", turns, d, e)
 		}
-		if err := checkDecision(&o, &d); err != nil {
+		if err := checkDecision(&o, &d, one.memory.entered); err != nil {
 			return fmt.Errorf("turn %d, in %s (%s): %w\n%+v", turns, d.To, d.Why, err, o)
 		}
 		also(&d)
@@ -128,7 +128,7 @@ func checkStepsWith(data []byte, also func(*Decision)) error {
 }
 
 // checkDecision returns an error if a decision is invalid.
-func checkDecision(o *Observation, d *Decision) error {
+func checkDecision(o *Observation, d *Decision, entered time.Time) error {
 	if d.Why == "" || len(d.Because) != len(d.Path) || slices.Contains(d.Because, "") {
 		return fmt.Errorf("no reason")
 	}
@@ -139,7 +139,7 @@ func checkDecision(o *Observation, d *Decision) error {
 		return fmt.Errorf("done, but not finished")
 	}
 	for i, c := range d.Commands {
-		if why := refused(o, d.To, c); why != "" {
+		if why := refused(o, d.To, entered, c); why != "" {
 			return fmt.Errorf("%s: %s", c, why)
 		}
 		for _, before := range d.Commands[:i] {

@@ -8,7 +8,7 @@ import (
 
 // refused returns why a command must not be given for an observation; empty if it may. It is a second implementation of
 // the rules: it uses only the facts, and checks each in its own, simple way.
-func refused(o *Observation, s State, c Command) string {
+func refused(o *Observation, s State, entered time.Time, c Command) string {
 	switch c := c.(type) {
 	case StartEtcd:
 		return refusedStart(o, c)
@@ -62,7 +62,7 @@ func refused(o *Observation, s State, c Command) string {
 		recent := !o.Verification.Time.IsZero() && o.Now.Sub(o.Verification.Time) < 6*time.Hour
 		return unless(o.Verification.Known && !o.Verification.Running && !recent && o.Cluster.Local.Serves() && (s == Running || s == LeadingHousekeeping), "not a voter, or not due")
 	case FinishArchive:
-		mayBeZero := o.Group.Desired == 0 || o.Group.At.Before(o.Now) // the group may have been scaled to zero since it was read
+		mayBeZero := o.Group.Desired == 0 || o.Group.At.Before(entered) // the group may have been scaled to zero since it was read
 		return unless(o.Archive.Configured && !o.Archive.Running && o.Process.Running == No && o.Ending.Terminating == Yes && mayBeZero, "the cluster goes on, or a writer runs")
 	case CreateClaim, UpdateClaim:
 		if c, update := c.(UpdateClaim); update && c.New.Restore.Kept {

@@ -22,8 +22,7 @@ const comparisonAge = time.Minute
 // disarms the alarm, so that the upgrade can end. etcd raises it again with its next check.
 func (t *turn) clearCorrupt(v *verdict) {
 	local := t.Local()
-	leads := local.Serves() && local.Leader == local.MemberID
-	if !leads || local.Alarm != corrupt {
+	if !local.leads() || local.Alarm != corrupt {
 		return
 	}
 	command, why := t.nextRepair()

@@ -49,7 +49,7 @@ func (t *turn) reportKept(v *verdict) {
 	if a.Error != "" && late && t.hasUnreviewedData() {
 		v.report(DataKept, "data that was set aside cannot be reviewed: "+a.Error)
 	}
-	if local := t.Local(); t.State != LeadingHousekeeping && !(local.hasLeader() && local.Leader == local.MemberID) { // a leaving member can lead for hours
+	if t.State != LeadingHousekeeping && !t.Local().leads() { // a leaving member can lead for hours
 		return
 	}
 	for _, name := range a.Archived {

@@ -69,8 +69,6 @@ type instance struct {
 	healthy   bool          // its member was healthy at the last event
 	since     time.Duration // when that changed
 	idleSince time.Duration // since when its server runs and does nothing for its cluster; zero if it does
-	cut       bool          // a partition cuts its client port off
-	cutUntil  time.Duration // when that was last so
 	signalled time.Duration // when its server was last asked to stop
 	capacity  capacity
 	repeats   *plan.Random // which commands are repeated
@@ -144,9 +142,6 @@ func (c *Checker) noteHealth(cluster *etcdfake.Cluster) {
 			seen.idleSince = 0
 		case seen.idleSince == 0:
 			seen.idleSince = c.world.Now
-		}
-		if cut := c.world.Etcd.IsCutFromClients(n.Address); cut || seen.cut {
-			seen.cut, seen.cutUntil = cut, c.world.Now
 		}
 		if seen.healthy != (works && cluster.ReportsLeader(id) && cluster.Healthy(id)) { // one that still receives its data reports its leader already
 			seen.healthy = !seen.healthy

@@ -110,7 +110,7 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	voters, left, alive := 0, 0, 0
 	for _, m := range cluster.Members() {
 		n := w.Node(m.Key())
-		if n != nil && !n.Terminated {
+		if n != nil && !n.Terminated || !m.Started() && c.nodeAt(m.Address) != nil { // a member has no name before it has started
 			alive++
 		}
 		if m.Learner {

@@ -38,9 +38,10 @@ func sparesOthers(c *Command) error {
 		}
 	}
 	if c.replaces() {
-		seen := d.check.instance(d.world.Node(c.instance))
+		n := d.world.Node(c.instance)
+		seen := d.check.instance(n)
 		isVoter := slices.ContainsFunc(c.before.members, func(m states.Member) bool { return !m.Learner && m.Key() == c.instance })
-		age, cut := d.world.Now-seen.since, seen.cut || seen.cutUntil > 0 && d.world.Now-seen.cutUntil <= healthAge
+		age, cut := d.world.Now-seen.since, d.world.Etcd.WasClientPortCut(d.node.Address, n.Address, healthAge)
 		if isVoter && seen.healthy && !d.excuses(recoveredJustNow, age <= healthAge) && !d.excuses(clientPortCut, cut) && !d.wasPaused() {
 			return fmt.Errorf("%s replaces %s, whose member has been healthy for %s", d.node, c.instance, age)
 		}

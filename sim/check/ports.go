@@ -61,7 +61,7 @@ func (p checkedProcess) Stop() error {
 		return p.Process.Stop()
 	}
 	return c.run(func() error {
-		if c.stopsForUpgrade() != nil && !d.node.DataDamaged && d.node.Second == nil {
+		if c.stopsForUpgrade() != nil && !d.node.DataDamaged && d.node.Second == nil && !d.runsDisowned() {
 			d.seen.stopped = true
 		}
 		return p.Process.Stop()

@@ -63,21 +63,26 @@ func (c *Command) stopsForUpgrade() *states.Member {
 	if c.name != stopEtcd || c.daemon.process.Stopping || m == nil || !n.Etcd.Running() || n.Etcd.Process().Inspect().Stopping || ending(n) {
 		return nil
 	}
-	if cluster, runs := n.Etcd.MemberID(); runs != m.ID || c.daemon.world.History.Replaced[cluster] || c.daemon.check.disowned[cluster] {
+	if cluster, runs := n.Etcd.MemberID(); runs != m.ID || c.daemon.world.History.Replaced[cluster] {
 		return nil // its server runs as another's member, on a copy of that one's data, or in a cluster that was replaced
 	}
 	return m
 }
 
 // unlessUnplanned returns the violation of a stop, unless the stop is no upgrade: the server was
-// forced to be a cluster of its own. Or two daemons own the lock, and one releases it while the other
-// relies on it.
+// forced to be a cluster of its own, or its cluster was replaced. Or two daemons own the lock, and one
+// releases it while the other relies on it.
 func (c *Command) unlessUnplanned(violation error) error {
 	d := c.daemon
-	if violation == nil || d.excuses(stopsReplacedData, d.node.DataDamaged) || d.excuses(secondDaemon, d.node.Second != nil) {
+	if violation == nil || d.excuses(stopsReplacedData, d.node.DataDamaged) || d.excuses(secondDaemon, d.node.Second != nil) || d.excuses(stopsDisowned, d.runsDisowned()) {
 		return nil
 	}
 	return violation
+}
+
+func (d *daemon) runsDisowned() bool {
+	cluster, _ := d.node.Etcd.MemberID()
+	return d.check.disowned[cluster]
 }
 
 // changesOneServer is S3. A record that a fault has damaged can name another minor: etcd refuses it, and the daemon finds out. No server

@@ -24,8 +24,9 @@ type link struct{ from, to string }
 
 // linkState is which ports of a link are cut, and when its peer port was last cut or restored.
 type linkState struct {
-	cut    Port
-	healed time.Time
+	cut      Port
+	healed   time.Time // the peer port
+	reopened time.Time // the client port
 }
 
 // Cut drops everything sent from one address to a port of another. Cut both directions for an ordinary partition. If one direction is cut,
@@ -100,6 +101,9 @@ func (w *World) heal(l link, ports Port) {
 	if s.cut&ports&PeerPort != 0 {
 		s.healed = w.Now()
 	}
+	if s.cut&ports&ClientPort != 0 {
+		s.reopened = w.Now()
+	}
 	s.cut &^= ports
 	w.links[l] = s
 }
@@ -108,9 +112,12 @@ func (w *World) isCut(from, to string, port Port) bool {
 	return len(w.links) > 0 && w.links[link{from, to}].cut&port != 0
 }
 
-// IsCutFromClients reports whether a partition cuts the client port of an address off, in either direction.
-func (w *World) IsCutFromClients(address string) bool {
-	return slices.ContainsFunc(w.cutLinks, func(l link) bool { return (l.from == address || l.to == address) && w.links[l].cut&ClientPort != 0 })
+// WasClientPortCut reports whether a partition has cut the client port between two addresses, in
+// either direction, now or within a period.
+func (w *World) WasClientPortCut(a, b string, within time.Duration) bool {
+	return slices.ContainsFunc([]link{{a, b}, {b, a}}, func(l link) bool {
+		return w.links[l].cut&ClientPort != 0 || w.Now().Sub(w.links[l].reopened) <= within
+	})
 }
 
 // linked reports whether two servers can exchange raft messages. One whose disk has stalled neither takes nor sends any: etcd saves its log
