@@ -44,7 +44,7 @@ func (t *turn) origin() origin {
 // server keeps the new instances from restoring the archive, also if it has missed its removal.
 func (t *turn) isLastOfLostCluster() bool {
 	r, g := &t.Claim.Record, &t.Group
-	waited := g.Hook.Holds == Terminating && t.Now.Sub(g.Hook.Since) >= leaveTimeout && g.Desired > 0
+	waited := g.Hook.Holds == Terminating && t.Now.Sub(later(g.Hook.Since, t.led)) >= leaveTimeout && g.Desired > 0
 	if !waited || t.Disk.State != DiskMember || t.OnTotalLoss != RestoreOnTotalLoss || !r.isOf(t.Disk.Cluster, t.PeerPort) || !t.quorumTerminated() {
 		return false
 	}

@@ -70,10 +70,10 @@ func (t *turn) hasQuorumCountingSelf() bool {
 }
 
 // quorumTerminated reports whether the quorum cannot return, because too many voters are provably
-// terminated.
+// terminated. They can be those of an outdated list, so a server that has a leader disproves it.
 func (t *turn) quorumTerminated() bool {
 	voters := votersIn(t.Cluster.Remaining)
-	return len(voters) > 0 && !t.Group.mayReachQuorum(voters)
+	return len(voters) > 0 && !t.Local().hasLeader() && !t.Group.mayReachQuorum(voters)
 }
 
 // claimFailed reports whether this instance is listed in a claim that cannot form a cluster any
