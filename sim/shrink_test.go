@@ -80,13 +80,16 @@ func TestRegressionPlans(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range files {
-		p, err := ReadPlan(path)
-		if err != nil {
-			t.Error(err)
-		} else if r := Run(world.Options{Plan: &p}); r.Violation != nil {
-			t.Errorf("%s: %v", path, r.Violation)
-		} else if r.Excused != "" && !strings.HasPrefix(filepath.Base(path), "L7-") {
-			t.Errorf("%s is excused: %s", path, r.Excused)
-		}
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			p, err := ReadPlan(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r := Run(world.Options{Plan: &p}); r.Violation != nil {
+				t.Errorf("\n%v", r.Violation) // an invariant has a line of its own, as for seeds
+			} else if r.Excused != "" && !strings.HasPrefix(filepath.Base(path), "L7-") {
+				t.Errorf("excused: %s", r.Excused)
+			}
+		})
 	}
 }

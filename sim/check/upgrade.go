@@ -13,12 +13,14 @@ import (
 
 // upgrade is what the checks remember of the upgrade lock and the versions.
 type upgrade struct {
-	locked   bool          // a daemon has acquired the upgrade lock, and it was not released
-	since    time.Duration // when that changed
-	gateOpen bool          // the cluster permits to stop a server, when last seen under the lock
-	openAt   time.Duration // when it last did so
-	cluster  *etcdfake.Cluster
-	version  states.MinorVersion // of that cluster, last seen
+	locked    bool          // a daemon has acquired the upgrade lock, and it was not released
+	since     time.Duration // when that changed
+	gateOpen  bool          // the cluster permits to stop a server, when last seen under the lock
+	openAt    time.Duration // when it last did so
+	members   int
+	resizedAt time.Duration // when the number of members last changed
+	cluster   *etcdfake.Cluster
+	version   states.MinorVersion // of that cluster, last seen
 }
 
 // gateAge is how old a daemon's knowledge can be when it stops its server: it reads everything within 2 s of the stop, by a clock that can
@@ -28,6 +30,9 @@ const gateAge = 4 * time.Second
 // noteUpgrade notes whether the gate is open, and which servers serve again.
 func (c *Checker) noteUpgrade(cluster *etcdfake.Cluster) {
 	u := &c.upgrade
+	if n := len(cluster.Members()); n != u.members {
+		u.members, u.resizedAt = n, c.world.Now
+	}
 	u.locked = u.locked && cluster.Key(effects.UpgradeLockKey).Revision != 0 // also if it was released while a daemon was paused, or in another history
 	if !u.locked {
 		return
@@ -118,10 +123,10 @@ func stopsWhenHealthy(c *Command) error {
 	}
 	d := c.daemon
 	voters, why := gateClosed(c.served())
-	if why == "" && !d.seen.capacity.couldBe(voters, d.world.Now) {
-		why = fmt.Sprintf("the cluster has %d members, and the groups want %s", voters, d.seen.capacity)
-	}
 	openAt := d.check.upgrade.openAt
+	if why == "" && !d.seen.capacity.couldBe(voters, d.world.Now) {
+		why, openAt = fmt.Sprintf("the cluster has %d members, and the groups want %s", voters, d.seen.capacity), d.check.upgrade.resizedAt
+	}
 	closed := d.world.Now - openAt
 	switch {
 	case why == "":
