@@ -35,9 +35,15 @@ func (t *turn) verifyArchive(v *verdict) {
 	}
 	due := later(last.Time.Add(verifyInterval), t.entered).Add(time.Duration(t.verifiers()) * verifyPatience)
 	due = later(due, last.Failed.Add(verifyRetry))
-	if !last.Running && t.Cluster.Known == Yes && local.Serves() && !t.Now.Before(due) && !t.suspectsFork() { // another history would look like damage
+	if !last.Running && t.Cluster.Known == Yes && local.Serves() && !t.Now.Before(due) && !t.mayDifferFromArchive() {
 		v.commands = append(v.commands, VerifyArchive{})
 	}
+}
+
+// mayDifferFromArchive reports whether this member may have another history than the archive, which
+// would look like damage. If a forced member prevails, its writer begins a new folder first.
+func (t *turn) mayDifferFromArchive() bool {
+	return t.suspectsFork() || t.State == LeadingHousekeeping && (!t.Archive.Running || t.Archive.Complete.IsZero())
 }
 
 // verifiers returns how many members are to verify the archive before this one. The leader is the last: etcd reads its
