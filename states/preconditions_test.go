@@ -303,7 +303,8 @@ func refusedClaim(o *Observation, s State, c Command) string {
 	case record.State == ClaimFormed && o.Claim.Record.State == ClaimFormed && o.Claim.Record.ClusterID != o.Cluster.ID && !slices.Contains(o.Cluster.History.Clusters, o.Claim.Record.ClusterID):
 		return "the claim is that of another cluster"
 	case record.State == ClaimFormed:
-		return unless(s == LeadingHousekeeping && record.ClusterID == o.Cluster.ID && o.Cluster.Known == Yes, "cluster has not formed")
+		leads := s == LeadingHousekeeping || s == Leaving && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
+		return unless(leads && record.ClusterID == o.Cluster.ID && o.Cluster.Known == Yes, "cluster has not formed")
 	case s != Bootstrapping || o.Disk.State != DiskEmpty || o.Process.Running == Yes:
 		return "instance has data or a server"
 	case o.Group.Known != Yes || o.Now.Sub(o.Group.At) > staleGroup || o.Now.Sub(o.Polled) > stalePeers:

@@ -129,13 +129,16 @@ func (t *turn) handOver() (verdict, bool) {
 }
 
 // makeRoom is the housekeeping of a leader that cannot leave before others have joined. No instance
-// can join while terminated ones are members, or hold the upgrade lock.
+// can join while terminated ones are members, hold the upgrade lock, or are most of the claim.
 func (t *turn) makeRoom(v *verdict) {
 	switch u := &t.Cluster.Upgrade; {
 	case u.Known != Yes:
 	case u.Lock.Owner == "":
 		if removing := t.removeTerminated(v); removing != "" {
 			v.why = "leader: " + removing
+		}
+		if v.needs.Zone = slow; t.Claim.Known == Yes && t.Claim.At.After(t.entered) && !t.Claim.Record.Restore.Review && !t.suspectsFork() {
+			t.updateClaim(v)
 		}
 	case t.Group.Terminated(u.Lock.Owner) == Yes:
 		v.why = fmt.Sprintf("leader: releasing the upgrade lock of %s: instance terminated", u.Lock.Owner)

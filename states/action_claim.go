@@ -1,0 +1,58 @@
+package states
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// formGrace is how long the claim of a new cluster stays open for members that have not started
+// yet. After that they join like any other instance.
+const formGrace = time.Minute
+
+// updateClaim closes the claim of a cluster that has formed, and keeps its lists up to date. The list of voters later
+// distinguishes a total loss from missing answers, and the members of replaced clusters stop when they read the other
+// one. The claim was read in this state.
+func (t *turn) updateClaim(v *verdict) {
+	c := &t.Claim
+	if c.Store == ClaimNowhere {
+		return
+	}
+	ours := t.claimIsOurs()
+	want := ClaimRecord{State: ClaimFormed, Token: t.Name, ClusterID: t.Cluster.ID, Members: t.voterList(), Replaced: last(t.replacedClusters(), maxReplaced)}
+	if ours {
+		want.Token = c.Record.Token
+	}
+	if ours && t.Archive.Configured && t.Archive.Complete.IsZero() { // after a total loss now, the cluster begins once more with the same data
+		want.Restore = t.restoredFrom()
+	}
+	switch {
+	case len(want.Members) == 0: // a list without the leader itself is an invalid answer
+	case c.Exists == No:
+		v.commands = append(v.commands, CreateClaim{Record: want})
+		v.needs.Zone = medium
+	case !ours && !t.claimIsOutdated():
+		v.report(ClaimConflict, cmp.Or(c.Foreign, fmt.Sprintf("the bootstrap claim belongs to cluster %x: another cluster has this name", c.Record.Cluster(t.PeerTLS, t.PeerPort)))+"; DNS is not updated")
+	case ours && c.Record.State == ClaimPending && !t.allStarted() && t.Now.Sub(t.entered) < formGrace:
+		v.needs.Zone = slow
+	case !c.Record.Equal(&want):
+		v.commands = append(v.commands, UpdateClaim{Old: c.Record, New: want})
+		v.needs.Zone = medium
+	}
+}
+
+func (t *turn) allStarted() bool {
+	return !slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return !m.Started() })
+}
+
+func (t *turn) voterList() []ClaimMember {
+	list := make([]ClaimMember, 0, len(t.Cluster.Members))
+	for i := range t.Cluster.Members {
+		if m := &t.Cluster.Members[i]; !m.Learner && m.Started() {
+			list = append(list, ClaimMember{ID: m.Key(), Address: m.Address})
+		}
+	}
+	sortByID(list)
+	return list
+}
