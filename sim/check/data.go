@@ -39,6 +39,7 @@ func (c *Checker) oneCluster() error {
 			switch {
 			case c.excuses(clusterWasReplaced, c.world.History.Replaced[id]), c.excuses(pausedWithoutServer, c.downForLong(n)):
 			case c.excuses(unhealthyMinority, c.failsInMinority(n, c.world.Etcd.Cluster(id))):
+			case c.excuses(droppedByForce, wasDroppedByForce(n, c.world.Etcd.Cluster(id))):
 			default:
 				return fmt.Errorf("cluster %x serves while %s still has data of cluster %x", cluster.ID(), n, id)
 			}
@@ -59,6 +60,13 @@ func (c *Checker) failsInMinority(n *world.Node, cluster *etcdfake.Cluster) bool
 	in, _ := c.world.Cloud.Instance(n.ID)
 	voters, _, holders := cluster.Voters()
 	return (n.Hung || n.Daemon.Paused || !n.Etcd.Running()) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
+}
+
+// wasDroppedByForce reports whether a cluster has no quorum left, and its last forced history lacks an instance.
+func wasDroppedByForce(n *world.Node, cluster *etcdfake.Cluster) bool {
+	voters, _, holders := cluster.Voters()
+	forks := cluster.Forks()
+	return holders < states.Quorum(voters) && voterOf(n, forks[len(forks)-1]) == nil
 }
 
 // losesNoData is S2, and oneServerEach is S4: the fake etcd reports both.

@@ -17,6 +17,7 @@ func newExcuse(invariant, when string) *excuse {
 var (
 	pausedWithoutServer    = newExcuse("S1", "a paused daemon has left the old data without a server for two minutes")
 	unhealthyMinority      = newExcuse("S1", "the old data is on a minority that hangs or runs no server, and that the group has marked unhealthy")
+	droppedByForce         = newExcuse("S1", "the old data is on a minority that an operator has dropped by forcing another member")
 	neverServed            = newExcuse("S2", "the cluster has never served, so it has no write to lose")
 	majorityDestroyed      = newExcuse("S2", "faults have destroyed the data of a majority of the voters")
 	recordNamesOtherMinor  = newExcuse("S3", "a fault has damaged the record of the minor version, or replaced the data")
