@@ -38,6 +38,7 @@ var (
 	clientPortCut          = newExcuse("C3", "a partition has cut the daemon off from the client port of the member until less than 30 s ago")
 	joinLockLost           = newExcuse("C4, C5, C10", "the join lock has expired, or an operator has deleted it")
 	noLocksWhileFull       = newExcuse("C7, C8", "etcd grants no lock while its database is full")
+	removedJustNow         = newExcuse("C11", "the healthy member was removed less than 30 s before the daemon completed its launch")
 	noTimeToArchive        = newExcuse("C11", "the daemon was asked to stop, or has tried to archive for five minutes")
 	majorityOfDataLost     = newExcuse("L1", "faults have left less than a majority of the data")
 	noMajorityAgrees       = newExcuse("L1", "faults have left members with different data, and no majority")

@@ -2,9 +2,19 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
+
+// wasJustRemoved reports whether the member of the daemon was healthy until it was removed, so
+// recently that the daemon cannot know it.
+func (c *Command) wasJustRemoved() bool {
+	d := c.daemon
+	listed := c.served() == nil || slices.ContainsFunc(c.served().Members(), func(m states.Member) bool { return m.Address == d.node.Address })
+	return !listed && d.check.instance(d.node).healthy && d.world.Now-d.process.Slept-d.check.upgrade.resizedAt <= healthAge
+}
 
 // completesHookInTime is C11. Auto Scaling, which replaces one instance after the other, continues at this moment. A server that does not
 // stop holds no instance whose cluster ends.
@@ -15,7 +25,7 @@ func completesHookInTime(c *Command) error {
 	n, d := c.daemon.node, c.daemon
 	voter := voterOf(n, c.served()) != nil
 	switch {
-	case c.hook == world.LaunchingHook && (c.outcome == "CONTINUE") != voter:
+	case c.hook == world.LaunchingHook && (c.outcome == "CONTINUE") != voter && !d.excuses(removedJustNow, c.wasJustRemoved()):
 		return fmt.Errorf("%s completes the launch with %s, but is a voter: %v", n, c.outcome, voter)
 	case c.hook == world.TerminatingHook && n.Etcd.Running() && !d.excuses(clusterEndsWithGroup, d.endsWithGroup()):
 		return fmt.Errorf("%s completes the termination while its server runs", n)
