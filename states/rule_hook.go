@@ -120,10 +120,12 @@ func (t *turn) handleTermination(v *verdict) {
 	case t.Process.Running == No && !t.mustRestart():
 		v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: v.why})
 		v.done = false
-	case t.endsWithGroup() && t.Now.Sub(t.Group.Hook.Since) < leaveTimeout:
-		t.heartbeat(v)
-	case t.endsWithGroup():
-		v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: "the desired capacity is 0"})
+	case t.endsWithGroup(): // the hook may have held the instance for hours before, so it has its time to stop from now on
+		if v.hopeless = cmp.Or(t.hopeless, t.Now); t.Now.Sub(v.hopeless) < leaveTimeout {
+			t.heartbeat(v)
+		} else {
+			v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: "the desired capacity is 0"})
+		}
 	case t.quorumTerminated():
 		v.report(TerminationUnsafe, "this instance is being terminated, and the cluster has lost its quorum for good: copy the data directory to another machine, and restore from it")
 		t.heartbeat(v)
