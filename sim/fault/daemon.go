@@ -140,7 +140,7 @@ func loseRecord(f *Injector, n *world.Node, e plan.Fault) {
 		f.world.Etcd.Crash(n.ID)
 	}
 	f.world.Etcd.LoseRecord(n.ID, etcdfake.Loss(e.What))
-	n.RanBefore = cmp.Or(n.RanBefore, n.Etcd.Ran().MinorOf(), n.Etcd.Process().Inspect().Minor) // a joining member has no data yet
+	n.RanBefore = cmp.Or(n.Etcd.Ran().MinorOf(), n.RanBefore, n.Etcd.Process().Inspect().Minor) // a joining member has no data yet
 	n.RecordDamaged = true
 	n.Daemon.Kill()
 }
