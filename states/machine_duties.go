@@ -19,7 +19,7 @@ var duties = []duty{
 	{do: (*turn).updatePeerURL},
 	{do: (*turn).handleHook},
 	{(*turn).watchForks, []State{Running, LeadingHousekeeping, Leaving}},
-	{(*turn).replaceUnhealthy, []State{LeadingHousekeeping}},
+	{(*turn).replaceUnhealthy, []State{LeadingHousekeeping, Leaving}},
 	{(*turn).keepArchive, beforeLeaving},
 	{(*turn).compact, []State{LeadingHousekeeping}},
 	{(*turn).clearNoSpace, serving},

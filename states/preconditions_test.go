@@ -548,7 +548,7 @@ func refusedCompletion(o *Observation, s State, c CompleteHook) string {
 }
 
 func refusedReplacement(o *Observation, s State, c ReplaceInstance) string {
-	healthy, voters := 0, 0
+	healthy, voters, leaving := 0, 0, 0
 	for _, m := range o.Cluster.Members {
 		if m.Health != No && m.Name == c.ID {
 			return "its member may be healthy"
@@ -559,9 +559,13 @@ func refusedReplacement(o *Observation, s State, c ReplaceInstance) string {
 		if voters++; m.Health == Yes && m.ClientURL != "" {
 			healthy++
 		}
+		if in, _ := o.Group.Instance(m.Key()); in.Leaving {
+			leaving++
+		}
 	}
 	owner := o.Cluster.Upgrade.Lock.Owner
-	return unless(s == LeadingHousekeeping && voters <= o.Group.Desired && healthy >= voters/2+1 && (owner == "" || owner == c.ID),
+	leads := (s == LeadingHousekeeping || s == Leaving) && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
+	return unless(leads && voters-leaving <= o.Group.Desired && healthy >= voters/2+1 && (owner == "" || owner == c.ID),
 		"the others are no quorum, or another member is being upgraded")
 }
 

@@ -7,11 +7,12 @@ import (
 )
 
 // replaceUnhealthy asks the group to replace instances with a problem that their own daemons cannot
-// fix, such as a failing disk or a kernel that hangs. The healthy voters must be a quorum, and the
-// cluster not larger than desired. It does not wait for one replacement before it asks for the next,
-// because no instance can join while any member is unhealthy.
+// fix, such as a failing disk or a kernel that hangs. The healthy voters must be a quorum, and those
+// that stay no more than desired. It does not wait for one replacement before it asks for the next,
+// because no instance can join while any member is unhealthy. A leaving leader does it too, because
+// it may wait for that join.
 func (t *turn) replaceUnhealthy(v *verdict) {
-	if t.ReplaceUnhealthyAfter == 0 || !t.hasMemberFacts() || t.suspectsFork() || t.Group.Known != Yes {
+	if t.ReplaceUnhealthyAfter == 0 || !t.Local().leads() || !t.hasMemberFacts() || t.suspectsFork() || t.Group.Known != Yes {
 		return
 	}
 	for i := range t.Group.Instances {
@@ -61,7 +62,10 @@ func (t *turn) silentFor(instance string) time.Duration {
 // mayReplace reports whether the cluster can do without an instance. Under the upgrade lock, only
 // its owner is replaced.
 func (t *turn) mayReplace(in *Instance) bool {
-	n, _ := t.Cluster.Voters()
+	n := len(slices.DeleteFunc(votersIn(t.Cluster.Members), func(v Voter) bool {
+		voter, _ := t.Group.Instance(v.Instance)
+		return voter.Leaving
+	}))
 	u := &t.Cluster.Upgrade
 	unlocked := u.Known == Yes && (u.Lock.Owner == "" || u.Lock.Owner == in.ID)
 	return unlocked && t.Now.Sub(t.Group.At) <= staleGroup && n <= t.Group.Desired && t.Cluster.hasQuorum()
