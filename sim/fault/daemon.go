@@ -140,7 +140,10 @@ func loseRecord(f *Injector, n *world.Node, e plan.Fault) {
 		f.world.Etcd.Crash(n.ID)
 	}
 	f.world.Etcd.LoseRecord(n.ID, etcdfake.Loss(e.What))
-	n.RanBefore = cmp.Or(n.Etcd.Ran().MinorOf(), n.RanBefore, n.Etcd.Process().Inspect().Minor) // a joining member has no data yet
+	// A joining member has no data yet. After an earlier damage, an older server may have run on the data.
+	if ran := cmp.Or(n.Etcd.Ran().MinorOf(), n.Etcd.Process().Inspect().Minor); n.RanBefore.Less(ran) {
+		n.RanBefore = ran
+	}
 	n.RecordDamaged = true
 	n.Daemon.Kill()
 }
