@@ -20,7 +20,7 @@ var duties = []duty{
 	{do: (*turn).handleHook},
 	{(*turn).watchForks, []State{Running, LeadingHousekeeping, Leaving}},
 	{(*turn).replaceUnhealthy, []State{LeadingHousekeeping, Leaving}},
-	{(*turn).keepArchive, beforeLeaving},
+	{do: (*turn).keepArchive},
 	{(*turn).compact, []State{LeadingHousekeeping}},
 	{(*turn).clearNoSpace, serving},
 	{(*turn).clearCorrupt, []State{LeadingHousekeeping, Upgrading}},

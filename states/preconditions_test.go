@@ -33,7 +33,8 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case RecordJoined:
 		return unless(isVoter(o) || s == Leaving && o.Disk.Joined && o.Cluster.Known == Yes, "not a voter")
 	case StartArchive:
-		return unless(o.Archive.Configured && !o.Archive.Running && s == LeadingHousekeeping, "not the leader, or it is running")
+		leads := s == LeadingHousekeeping || s == Leaving && o.Process.Running == Yes && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
+		return unless(o.Archive.Configured && !o.Archive.Running && leads, "not the leader, or it is running")
 	case StopArchive:
 		return unless(o.Archive.Running && s != LeadingHousekeeping, "the leader archives")
 	case Compact:

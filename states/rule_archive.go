@@ -3,13 +3,14 @@ package states
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
 // keepArchive runs the writer while this member is the leader. A leaving instance stops it itself, before it stops etcd.
 func (t *turn) keepArchive(v *verdict) {
 	a := &t.Archive
-	switch leads := t.State == LeadingHousekeeping && !t.suspectsFork(); {
+	switch leads := (t.State == LeadingHousekeeping || t.leadsWhileLeaving(v)) && !t.suspectsFork(); {
 	case leads && a.Configured && !a.Running && t.Cluster.Known == Yes: // else it may be a member that was made a cluster of its own
 		v.commands = append(v.commands, StartArchive{})
 		if a.Error != "" {
@@ -19,7 +20,18 @@ func (t *turn) keepArchive(v *verdict) {
 		if behind := a.behind(t.Now); behind > archiveDelay {
 			v.report(ArchiveBehind, fmt.Sprintf("the archive is %s behind: %s", behind.Round(time.Minute), cmp.Or(a.Error, "it is still writing")))
 		}
-	case a.Running:
+	case a.Running && t.State != Leaving:
 		v.commands = append(v.commands, StopArchive{})
 	}
+}
+
+// leadsWhileLeaving reports whether a terminating member leads, and is not about to stop. That can
+// last for hours, until new members have joined.
+func (t *turn) leadsWhileLeaving(v *verdict) bool {
+	stops := slices.ContainsFunc(v.commands, func(c Command) bool {
+		_, server := c.(StopEtcd)
+		return server || c == Command(StopArchive{})
+	})
+	runs := t.Process.Running == Yes && !t.Process.Stopping
+	return t.State == Leaving && t.Ending.Shutdown != Yes && runs && !stops && t.Local().leads()
 }
