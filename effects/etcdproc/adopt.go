@@ -70,7 +70,7 @@ func (s *Supervisor) adopt() (bool, error) {
 	s.tail.resumeRun(r.LogOffset)
 	l := &live{id: id, settings: r.Settings}
 	s.keep(l.settings)
-	s.begin(l, minorOf(r, id), id.startedAt(s.o.Now()))
+	s.begin(l, minorOf(r, id), commandLine(id.PID), id.startedAt(s.o.Now()))
 	go s.expectEnd()
 	s.o.Log.Info().Int("pid", id.PID).Msg("adopted running etcd process")
 	go s.watch(l)

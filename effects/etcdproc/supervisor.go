@@ -213,7 +213,7 @@ func (s *Supervisor) Start(start states.StartEtcd) error {
 		s.o.Log.Error().Err(err).Msg("cannot read when etcd started: it will be neither stopped nor adopted")
 	}
 	s.writePID(pidFile{procID: l.id, Minor: start.Minor.String(), Exe: cmd.Path, LogOffset: s.tail.runStart(), Settings: settings})
-	s.begin(l, start.Minor, s.o.Now())
+	s.begin(l, start.Minor, cmd.Args, s.o.Now()) // the kernel shows no arguments in the first moments of a process
 	go func() {
 		_ = cmd.Wait()
 		s.ended(l, endOf(cmd.ProcessState))
@@ -267,9 +267,8 @@ func (s *Supervisor) killLate(l *live) {
 }
 
 // begin stores that an etcd runs. It is called with control held, as are noteUnstarted and adopt.
-func (s *Supervisor) begin(l *live, minor states.MinorVersion, started time.Time) {
+func (s *Supervisor) begin(l *live, minor states.MinorVersion, args []string, started time.Time) {
 	s.live = l
-	args := commandLine(l.id.PID)
 	clients := ""
 	if len(args) > 0 {
 		clients = cmp.Or(valueOf("listen-client-urls", args), "http://localhost:2379") // etcd's default

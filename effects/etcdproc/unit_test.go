@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sys/unix"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -377,5 +378,20 @@ func TestLocated(t *testing.T) {
 		if got := o.located(why); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+// One empty argument would look like a server with etcd's default address and quota.
+func TestCommandLine_IsEmptyWhileTheKernelShowsNone(t *testing.T) {
+	cmd := exec.Command("true")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait() //nolint:errcheck // it only reaps the zombie
+	if err := unix.Waitid(unix.P_PID, cmd.Process.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil); err != nil {
+		t.Fatal(err)
+	}
+	if args := commandLine(cmd.Process.Pid); args != nil {
+		t.Errorf("a zombie has the arguments %q", args)
 	}
 }
