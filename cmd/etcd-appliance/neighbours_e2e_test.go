@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -235,15 +236,22 @@ func (n *neighbour) settles(also func(*clusterview.View) error) {
 	}
 }
 
-// freeAddress returns an address that no program uses.
+// portsTried counts the ports that freeAddress has tried.
+var portsTried atomic.Int32
+
+// freeAddress returns an address that no program uses. Its port is below 32768: the kernel gives
+// higher ones to the TCP and UDP clients of other tests at any moment (net.ipv4.ip_local_port_range).
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for range 1000 {
+		address := fmt.Sprint("127.0.0.1:", 25000+portsTried.Add(1))
+		if l, err := net.Listen("tcp", address); err == nil {
+			l.Close()
+			return address
+		}
 	}
-	defer l.Close()
-	return l.Addr().String()
+	t.Fatal("no port is free")
+	return ""
 }
 
 func TestNeighbours_CoreDNS(t *testing.T) {
