@@ -16,6 +16,7 @@ func (t *turn) run() verdict {
 	untold := !t.Process.Stopping && t.missesRemoval()
 	if untold {
 		v.needs = joinNeeds() // for the witnesses
+		v.report(RemovalNotConfirmed, "the member list lacks this member, but it may still be a quorum with other voters that it knew: do not terminate this instance, because it may have newer data")
 	}
 	switch {
 	case local.Protected:
