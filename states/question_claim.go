@@ -55,7 +55,7 @@ func (t *turn) replacedClusters() []uint64 {
 }
 
 // restoredFrom returns where the data of this cluster is in the archive. If an old claim was put
-// back, the data is that of a later cluster, which its history lists and the claim does not.
+// back, the data comes from a later cluster, which its history lists and the claim does not.
 func (t *turn) restoredFrom() Restore {
 	r, history := &t.Claim.Record, t.Cluster.History.Clusters
 	from := r.Restore

@@ -65,7 +65,7 @@ func (t *turn) mustRestart() bool {
 }
 
 // isReleased reports whether this member was removed, and the voters that it knew do not need it.
-// A list that lacks it is not enough, because that of a forced member lacks all others.
+// A list that lacks it is not enough, because a forced member's list lacks all others.
 func (t *turn) isReleased() bool {
 	return t.removed() == Yes && (t.isContinued() || !t.mayRegroup(t.recordedVoters()))
 }

@@ -70,7 +70,7 @@ func (t *turn) hasQuorumCountingSelf() bool {
 }
 
 // quorumTerminated reports whether the quorum cannot return, because too many voters are provably
-// terminated. They can be those of an outdated list, so a server that has a leader disproves it.
+// terminated. The list of voters can be outdated, so the answer is no while the local server has a leader.
 func (t *turn) quorumTerminated() bool {
 	voters := votersIn(t.Cluster.Remaining)
 	return len(voters) > 0 && !t.Local().hasLeader() && !t.Group.mayReachQuorum(voters)

@@ -28,10 +28,14 @@ func (t *turn) keepArchive(v *verdict) {
 // leadsWhileLeaving reports whether a terminating member leads, and is not about to stop. That can
 // last for hours, until new members have joined.
 func (t *turn) leadsWhileLeaving(v *verdict) bool {
-	stops := slices.ContainsFunc(v.commands, func(c Command) bool {
-		_, server := c.(StopEtcd)
-		return server || c == Command(StopArchive{})
-	})
 	runs := t.Process.Running == Yes && !t.Process.Stopping
-	return t.State == Leaving && t.Ending.Shutdown != Yes && runs && !stops && t.Local().leads()
+	return t.State == Leaving && t.Ending.Shutdown != Yes && runs && t.Local().leads() && !slices.ContainsFunc(v.commands, isStop)
+}
+
+func isStop(c Command) bool {
+	switch c.(type) {
+	case StopEtcd, StopArchive:
+		return true
+	}
+	return false
 }

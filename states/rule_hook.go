@@ -120,7 +120,7 @@ func (t *turn) handleTermination(v *verdict) {
 	case t.Process.Running == No && !t.mustRestart():
 		v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: v.why})
 		v.done = false
-	case t.endsWithGroup(): // the hook may have held the instance for hours before, so it has its time to stop from now on
+	case t.endsWithGroup(): // the hook may have held the instance for hours before, so the timeout starts now
 		if v.hopeless = cmp.Or(t.hopeless, t.Now); t.Now.Sub(v.hopeless) < leaveTimeout {
 			t.heartbeat(v)
 		} else {

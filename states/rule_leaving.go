@@ -137,7 +137,8 @@ func (t *turn) makeRoom(v *verdict) {
 		if removing := t.removeTerminated(v); removing != "" {
 			v.why = "leader: " + removing
 		}
-		if v.needs.Zone = slow; t.Claim.Known == Yes && t.Claim.At.After(t.entered) && !t.Claim.Record.Restore.Review && !t.suspectsFork() {
+		v.needs.Zone = slow
+		if t.Claim.Known == Yes && t.Claim.At.After(t.entered) && !t.Claim.Record.Restore.Review && !t.suspectsFork() {
 			t.updateClaim(v)
 		}
 	case t.Group.Terminated(u.Lock.Owner) == Yes:

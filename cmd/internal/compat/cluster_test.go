@@ -75,11 +75,6 @@ func (c *cluster) readLogs() {
 			c.t.Errorf("%s:\n%.6000s", filepath.Base(file), found)
 		}
 	}
-	if decisions := c.Decisions(); c.t.Failed() {
-		for _, d := range decisions[max(0, len(decisions)-30):] {
-			c.t.Log(d.At.Format(time.TimeOnly), d.Instance, d.To, d.Why, d.Commands, d.Report, d.Message)
-		}
-	}
 }
 
 // launches sets the program of new instances, like a new launch template.
