@@ -44,7 +44,7 @@ func (c testCase) on(minor states.MinorVersion) bool {
 
 // diff runs the script, and returns how its transcript differs from the expected one; empty if they are equal.
 func (c testCase) diff(t *testing.T, env environment) string {
-	s := &script{environment: env, t: t, etcd: env.etcd(), repeatable: true}
+	s := &script{environment: env, t: t, etcd: env.etcd(), compared: true}
 	s.run(c.run)
 	got, want := strings.Join(s.lines, "\n"), strings.Join(transcript(c.want, env.minor()), "\n")
 	if got == want {

@@ -59,11 +59,14 @@ var losing = []testCase{
 		name: "a server that restarts without quorum only answers on its peer port",
 		run: func(s *script) {
 			s.form(1, 2, 3)
-			s.pass(2 * time.Second) // a killed process may not have written newer data to its database
+			s.result("write", s.operator(1).write(3)) // the log records that an entry is committed only together with a later one
+			s.pass(2 * time.Second)                   // a killed process may not have written newer data to its database
 			for _, n := range []int{1, 2, 3} {
 				s.kill(n)
 			}
 			s.start(1, states.ClusterRestart)
+			s.listens(1)
+			s.pass(3 * time.Second) // it first has the version of its database, and then those of its log, from 3.0 on
 			s.until("it has applied its log", func() bool { return s.settled(1) })
 			s.until("the client has connected again", func() bool { // gRPC pauses after a refusal
 				_, err := s.etcd.Status(s.context(), s.url(1))
@@ -77,6 +80,7 @@ var losing = []testCase{
 			s.note("data: %s, with a revision: %t", outcome(err), data.Revision > 0)
 		},
 		want: `
+			write: ok
 			ask 1: 1 2 3
 			version 1: 3.7
 			status 1: unknown
@@ -221,7 +225,7 @@ var losing = []testCase{
 			leader := s.leader(1, 2, 3)
 			rest := others(leader, 1, 2, 3)
 			gone := s.id(rest[1], leader)
-			s.kill(rest[1])
+			s.down(rest[1], leader, rest[0])
 			s.kill(rest[0])
 			s.note("remove: %s", outcome(s.etcd.RemoveMember(s.context(), s.urls(leader), gone))) // immediately, while it is still the leader
 			a, err := s.peers().Ask(s.context(), s.address(leader))

@@ -14,10 +14,10 @@ var removing = []testCase{
 			s.addLearner(4, 1) // succeeds when all have been connected for 5 s
 			s.remove(s.id(4, 1), 4, 1)
 			dead := s.id(3, 1)
-			s.kill(3)
+			s.down(3, 1, 2)
 			s.add(4, 1)
 			s.addLearner(4, 1)
-			s.note("remove 3: %s", outcome(s.etcd.RemoveMember(s.context(), s.urls(1), dead))) // immediately
+			s.remove(dead, 3, 1)
 			s.add(4, 1)
 			s.members(1)
 		},
@@ -34,7 +34,7 @@ var removing = []testCase{
 		name: "a learner can be added while one of five voters is down", // since 3.5.30, 3.6.11 and 3.7
 		run: func(s *script) {
 			s.form(1, 2, 3, 4, 5)
-			s.kill(5)
+			s.down(5, 1, 2, 3, 4)
 			s.addLearner(6, 1)
 			s.members(1)
 		},
@@ -46,15 +46,13 @@ var removing = []testCase{
 		name: "3.0 adds and removes voters although the cluster loses its quorum by it", from: v30, to: v30,
 		run: func(s *script) {
 			s.form(1, 2, 3)
-			s.kill(3)
-			s.until("the others serve", func() bool { return s.operator(1).write(1) == nil })
+			s.down(3, 1, 2)
 			s.add(4, 1)
 			s.until("no quorum", func() bool { return s.operator(1).write(1) != nil })
 			s.start(3, states.ClusterRestart)
 			s.until("quorum", func() bool { return s.operator(1).write(1) == nil })
 			s.remove(s.id(4, 1), 4, 1)
-			s.kill(3)
-			s.until("the others serve", func() bool { return s.operator(1).write(1) == nil })
+			s.down(3, 1, 2)
 			s.remove(s.id(2, 1), 2, 1)
 			s.until("no quorum", func() bool { return s.operator(1).write(1) != nil })
 			s.members(1)
@@ -70,8 +68,7 @@ var removing = []testCase{
 		run: func(s *script) {
 			s.form(1, 2, 3)
 			s.addLearner(4, 1)
-			s.kill(3)
-			s.until("the others serve", func() bool { return s.operator(1).write(1) == nil })
+			s.down(3, 1, 2)
 			s.remove(s.id(2, 1), 2, 1) // a learner does not count
 			s.remove(s.id(4, 1), 4, 1)
 		},
@@ -84,7 +81,7 @@ var removing = []testCase{
 		name: "a healthy voter cannot be removed if the others have no quorum", from: v31,
 		run: func(s *script) {
 			s.form(1, 2, 3)
-			s.kill(3)
+			s.down(3, 1, 2)
 			s.remove(s.id(2, 1), 2, 1)
 			s.remove(s.id(3, 1), 3, 1)
 			s.members(1)
@@ -112,7 +109,7 @@ var removing = []testCase{
 			leader := s.leader(1, 2, 3)
 			dead := others(leader, 1, 2, 3)[0]
 			id := s.id(dead, leader)
-			s.kill(dead)
+			s.down(dead, leader)
 			s.note("remove: %s", outcome(s.etcd.RemoveMember(s.context(), s.urls(leader), id)))
 			for range 2 {
 				s.start(dead, states.ClusterRestart)

@@ -15,11 +15,11 @@ import (
 // script runs in an environment and writes a transcript, in which nodes are numbers, so that a fake and a real run can be compared.
 type script struct {
 	environment
-	t          *testing.T
-	etcd       effects.Etcd
-	lines      []string
-	override   states.MinorVersion // start servers of this minor instead of the environment's
-	repeatable bool                // a timeout ends the script, not the test: see TestReal
+	t        *testing.T
+	etcd     effects.Etcd
+	lines    []string
+	override states.MinorVersion // start servers of this minor instead of the environment's
+	compared bool                // a timeout ends the script, not the test, so that the transcript shows how far it got
 }
 
 func (s *script) minor() states.MinorVersion {
@@ -40,13 +40,13 @@ const timeout = 45 * time.Second
 // timedOut is the value with which until panics.
 type timedOut string
 
-// until waits for a condition. A timeout ends the script if it is repeatable, and otherwise the test.
+// until waits for a condition. A timeout ends the script if its transcript is compared, and otherwise the test.
 func (s *script) until(what string, condition func() bool) {
 	s.t.Helper()
 	for end := s.now().Add(timeout); !condition(); s.pass(100 * time.Millisecond) {
 		switch {
 		case !s.now().After(end):
-		case s.repeatable:
+		case s.compared:
 			panic(timedOut("timeout: " + what))
 		default:
 			s.t.Fatal("timeout:", what)
@@ -153,6 +153,18 @@ func (s *script) leader(nodes ...int) int {
 	return leads
 }
 
+// noticeTime is ample for a server to notice that a peer was killed: it connects again after 100 ms.
+const noticeTime = time.Second
+
+// down kills a server, and waits until the others serve without it. Until they have noticed its end,
+// they count it as connected, and forward changes to it if it was the leader.
+func (s *script) down(n int, rest ...int) {
+	s.t.Helper()
+	s.kill(n)
+	s.pass(noticeTime)
+	s.until("the others serve", func() bool { return !slices.ContainsFunc(rest, func(m int) bool { return !s.lists(m) }) })
+}
+
 // others returns the nodes without n.
 func others(n int, nodes ...int) []int {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m int) bool { return m == n })
@@ -167,6 +179,26 @@ func (s *script) retry(call func() error) error {
 	return err
 }
 
+// change makes a change of the member list, and waits until the leader has applied it. A follower
+// can answer earlier, and until then raft silently drops the next change (pendingConf).
+func (s *script) change(via int, call func() error) string {
+	err := s.retry(call)
+	s.until("the leader has applied the change", func() bool { return err != nil || !s.leaderLags(via) })
+	return outcome(err)
+}
+
+// leaderLags reports whether the leader lists another number of members than the server of a node.
+func (s *script) leaderLags(n int) bool {
+	st, _ := s.etcd.Status(s.context(), s.url(n))
+	own, _ := s.peers().Ask(s.context(), s.address(n))
+	i := slices.IndexFunc(own.Members, func(m states.Member) bool { return m.ID == st.Leader })
+	if i < 0 {
+		return false
+	}
+	leader, err := s.peers().Ask(s.context(), own.Members[i].Address)
+	return err == nil && len(leader.Members) != len(own.Members)
+}
+
 func (s *script) addOnce(n int, learner bool, via ...int) error {
 	_, err := s.etcd.AddMember(s.context(), s.urls(via...), s.peerURL(n), learner)
 	return err
@@ -174,11 +206,11 @@ func (s *script) addOnce(n int, learner bool, via ...int) error {
 
 // add adds a voter, addLearner a learner. Both retry until etcd accepts it.
 func (s *script) add(n int, via ...int) {
-	s.note("add %d: %s", n, outcome(s.retry(func() error { return s.addOnce(n, false, via...) })))
+	s.note("add %d: %s", n, s.change(via[0], func() error { return s.addOnce(n, false, via...) }))
 }
 
 func (s *script) addLearner(n int, via ...int) {
-	s.note("add learner %d: %s", n, outcome(s.retry(func() error { return s.addOnce(n, true, via...) })))
+	s.note("add learner %d: %s", n, s.change(via[0], func() error { return s.addOnce(n, true, via...) }))
 }
 
 // join starts the server of an added member and waits until it serves.
@@ -189,7 +221,7 @@ func (s *script) join(n int, list ...int) {
 }
 
 func (s *script) remove(id uint64, n int, via ...int) {
-	s.note("remove %d: %s", n, outcome(s.retry(func() error { return s.etcd.RemoveMember(s.context(), s.urls(via...), id) })))
+	s.note("remove %d: %s", n, s.change(via[0], func() error { return s.etcd.RemoveMember(s.context(), s.urls(via...), id) }))
 }
 
 func (s *script) promote(id uint64, n int, via ...int) {
