@@ -19,8 +19,8 @@ func (e *Effects) askPeers() task {
 	var peers []states.Peer
 	for i := range e.facts.Group.Instances {
 		in := &e.facts.Group.Instances[i]
-		if in.ID != e.facts.Self.ID && in.Up() {
-			peers = append(peers, states.Peer{InstanceID: in.ID, Address: in.Address})
+		if address := e.addressOf(in); in.ID != e.facts.Self.ID && address != "" {
+			peers = append(peers, states.Peer{InstanceID: in.ID, Address: address})
 		}
 	}
 	ask := e.Peers.Ask
@@ -42,6 +42,23 @@ func (e *Effects) askPeers() task {
 			e.facts.Peers, e.facts.Polled = peers, at
 		}, errors.Join(failed...)
 	}
+}
+
+// addressOf returns where a server may answer on an instance; empty if none can. EC2 is eventually
+// consistent, and can omit a running instance or its address. The claim still has that of a member.
+func (e *Effects) addressOf(in *states.Instance) string {
+	if in.Up() {
+		return in.Address
+	}
+	members := e.facts.Claim.Record.Members
+	i := slices.IndexFunc(members, func(m states.ClaimMember) bool { return m.ID == in.ID })
+	if i < 0 || in.State == states.InstanceStopped || in.State == states.InstanceTerminated {
+		return ""
+	}
+	if _, reused := e.facts.Group.Instance(members[i].Address); reused && in.Address == "" {
+		return ""
+	}
+	return members[i].Address
 }
 
 // silenceGap is how long the peers may not be queried before a silence is counted from the start.

@@ -1,9 +1,11 @@
 package effects
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -32,5 +34,25 @@ func TestAskPeers_KnowsWhoLeft(t *testing.T) {
 	}
 	if left(states.Needs{Cluster: time.Second}) {
 		t.Error("the cluster lists it again, and it has still left")
+	}
+}
+
+// A restore gives up a member that is marked unhealthy and does not answer. So it must be asked, whatever EC2 says.
+func TestAskPeers_AsksMemberThatEC2Omits(t *testing.T) {
+	r := clustered(t)
+	second := r.facts.Group.Instances[1]
+	r.facts.Claim.Record.Members = []states.ClaimMember{{ID: second.ID, Address: second.Address}}
+	r.peers[second.Address] = nil
+	r.cloud.Disguise(second.ID, awsfake.Unlisted, time.Hour)
+	for range 2 {
+		r.pass(time.Second)
+		r.turn(states.Needs{Group: time.Second, Peers: time.Second})
+	}
+	o := r.Observe()
+	if in, _ := o.Group.Instance(second.ID); in.Address != "" {
+		t.Fatalf("EC2 still shows it: %+v", in)
+	}
+	if !slices.ContainsFunc(o.Peers, func(p states.Peer) bool { return p.InstanceID == second.ID && p.Answers == states.Yes }) {
+		t.Errorf("its server was not found: %+v", o.Peers)
 	}
 }
