@@ -1,6 +1,7 @@
 package states
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -62,19 +63,17 @@ func (t *turn) groupVoters() (voters VoterSet) {
 // continuesVoters reports whether the member list has two of these voters, by ID. Then it was not
 // forced since: a forced list keeps one ID, and members that join it get new ones.
 func (c *Cluster) continuesVoters(voters VoterSet) bool {
-	shared := 0
-	for _, v := range voters {
-		if _, listed := c.Member(v.ID); listed {
-			shared++
-		}
-	}
-	return shared >= 2
+	return voters.sharesTwo(func(id uint64) bool { _, listed := c.Member(id); return listed })
+}
+
+func (s VoterSet) sharesTwo(listed func(id uint64) bool) bool {
+	return s.votes(func(v Voter) bool { return listed(v.ID) }).There >= 2
 }
 
 // lastList returns what the server of an instance has last listed, unless the member list has shown
 // that instance since. A server that was told of its removal answers for 40 ms after each start.
 func (t *turn) lastList(instance string) []Member {
-	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && p.LastCluster == t.Cluster.ID })
+	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && p.LastCluster == cmp.Or(t.Cluster.ID, t.Disk.Cluster) })
 	if i < 0 {
 		return nil
 	}
@@ -171,17 +170,35 @@ const rivalAge = 90 * time.Second
 func (t *turn) hasRival() bool { return !t.alone.IsZero() && t.hasRivalSince(t.alone) }
 
 func (t *turn) hasRivalSince(since time.Time) bool {
-	current := t.Now.Sub(t.Cluster.Asked) < memberListTimeout // a list that has grown since would look like another
-	return current && slices.ContainsFunc(t.Peers, func(p Peer) bool {
+	own := t.ownVoters()
+	return len(own) > 0 && slices.ContainsFunc(t.Peers, func(p Peer) bool {
 		rival := votersIn(t.lastList(p.InstanceID))
 		i := slices.IndexFunc(rival, func(v Voter) bool { return v.Instance == p.InstanceID })
-		if i < 0 || t.Cluster.continuesVoters(rival) || !rival.Precedes(votersIn(t.Cluster.Members)) {
+		if i < 0 || rival.sharesTwo(own.Has) || !rival.Precedes(own) {
 			return false
 		}
 		return rival.IsQuorum(func(v Voter) bool {
 			return t.answeredLately(v.Instance, since) && t.isElsewhere(v) && hasVoter(t.lastList(v.Instance), rival[i])
 		})
 	})
+}
+
+// ownVoters returns the voters of the history on this disk; none if they are not known well enough to
+// compare them with another list.
+func (t *turn) ownVoters() VoterSet {
+	switch {
+	case t.isStranded():
+		return slices.DeleteFunc(t.recordedVoters(), func(v Voter) bool { return v.ID == 0 })
+	case t.Now.Sub(t.Cluster.Asked) < memberListTimeout: // a list that has grown since would look like another
+		return votersIn(t.Cluster.Members)
+	}
+	return nil
+}
+
+// isStranded reports whether the server of a voter has run without a quorum for long. If it has joined a
+// forced member that gave way, it gets none again, and keeps telling the others that they were removed.
+func (t *turn) isStranded() bool {
+	return t.Cluster.Known == No && t.Now.Sub(t.Cluster.Lost) > reportAfter && t.Process.Running == Yes && t.Disk.Joined
 }
 
 func (t *turn) answeredLately(instance string, since time.Time) bool {

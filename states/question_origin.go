@@ -12,7 +12,7 @@ const (
 	continues origin = iota // or nothing speaks against it
 	ofAnother               // it is the data of another instance: a volume was attached to the wrong one
 	swapped                 // somebody has restored or copied it under the record of this instance
-	forked                  // its server was made a cluster of its own, while the others are still the cluster
+	forked                  // its server was made a cluster of its own or has joined one, while the others are still the cluster
 	replaced                // its cluster was replaced by a restore
 	ended                   // its instance is terminating, and all other members are terminated
 )

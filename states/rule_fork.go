@@ -6,12 +6,13 @@ import (
 )
 
 // watchForks makes this member give way if other servers are the cluster. It looks for them at once
-// if it suspects a fork, and otherwise once an instance of the group has been no member for long.
+// if it suspects a fork. A leader, or a voter without a quorum, also does once an instance of the
+// group has been no member for long.
 func (t *turn) watchForks(v *verdict) {
 	if t.isUnforced() {
 		v.unforced = t.Process.Started
 	}
-	if !t.suspectsFork() && !(t.State == LeadingHousekeeping && t.runsListed() && t.lacksInstance()) {
+	if !t.suspectsFork() && !t.lacksInstance() {
 		return
 	}
 	v.alone = cmp.Or(t.alone, t.Now)
@@ -32,10 +33,17 @@ func (t *turn) watchForks(v *verdict) {
 	}
 }
 
-// lacksInstance reports whether a running instance of the group is not in the member list.
+// lacksInstance reports whether a running instance of the group is not in the member list of a
+// leader, or of a voter without a quorum.
 func (t *turn) lacksInstance() bool {
+	members := t.Cluster.Members
+	if t.isStranded() {
+		members = t.Cluster.Remaining
+	} else if t.State != LeadingHousekeeping || !t.runsListed() {
+		return false
+	}
 	return slices.ContainsFunc(t.Group.Instances, func(in Instance) bool {
-		listed := slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Address == in.Address })
+		listed := slices.ContainsFunc(members, func(m Member) bool { return m.Address == in.Address })
 		return in.InGroup && in.State == InstanceRunning && !listed
 	})
 }
