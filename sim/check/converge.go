@@ -163,6 +163,10 @@ func (c *Checker) forcedAmongEmpty(cluster *etcdfake.Cluster) bool {
 // claimLost says why no cluster may ever form: before the first one served, an instance ended that the claim can name, or lost its data.
 // Whether the others are a majority of the claim is not checked: such runs are few, and are counted.
 func (c *Checker) claimLost() (*excuse, string) {
+	nodes := c.world.Nodes
+	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n *world.Node) bool { return !n.Hung }) {
+		return lostBeforeForming, "every instance hangs, so no daemon runs"
+	}
 	for _, n := range c.world.Nodes {
 		if n.Terminated || n.DataDamaged || n.DiskLost || n.Etcd.SetAsideCopies() > 0 {
 			return lostBeforeForming, "faults terminated instances or destroyed their data before the cluster had formed"

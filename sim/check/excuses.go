@@ -43,7 +43,7 @@ var (
 	majorityOfDataLost     = newExcuse("L1", "faults have left less than a majority of the data")
 	noMajorityAgrees       = newExcuse("L1", "faults have left members with different data, and no majority")
 	emptyOrDown            = newExcuse("L1", "a member was forced, and instances without readable data look like a majority that is down")
-	lostBeforeForming      = newExcuse("L1", "faults have destroyed data before the cluster had formed")
+	lostBeforeForming      = newExcuse("L1", "faults have destroyed data, or made every instance hang, before the cluster had formed")
 	foreignDataWaits       = newExcuse("L4", "the data belongs to another instance or was replaced by hand, and there is no quorum")
 	lastMemberTerminated   = newExcuse("L7", "the last member was terminated too, so a new cluster may form")
 	writerHindered         = newExcuse("A3", "no daemon leads, a request has failed or was slow, or the database is large")

@@ -13,7 +13,8 @@ import (
 func (c *Command) wasJustRemoved() bool {
 	d := c.daemon
 	listed := c.served() == nil || slices.ContainsFunc(c.served().Members(), func(m states.Member) bool { return m.Address == d.node.Address })
-	return !listed && d.check.instance(d.node).healthy && d.world.Now-d.process.Slept-d.check.upgrade.resizedAt <= healthAge
+	at, removed := d.world.History.Removals[d.node.Address]
+	return !listed && removed && d.check.instance(d.node).healthy && d.world.Now-d.process.Slept-at <= healthAge
 }
 
 // completesHookInTime is C11. Auto Scaling, which replaces one instance after the other, continues at this moment. A server that does not

@@ -27,12 +27,22 @@ func (c *Command) outvoted(m *states.Member) bool {
 	return c.served() != nil && c.served().Outvoted(m.ID)
 }
 
+// belongsTo reports whether a member is that of an instance. One that has never started has only an
+// address, which EC2 gives to another instance after a termination.
+func (c *Checker) belongsTo(m *states.Member, in *awsfake.Instance) bool {
+	if m.Name != "" || in.PrivateIP != m.Address {
+		return in.ID == m.Name
+	}
+	n := c.world.Node(in.ID)
+	return n != nil && (c.instance(n).joins || n.Etcd.Running())
+}
+
 // sparesOthers is C3.
 func sparesOthers(c *Command) error {
 	d := c.daemon
 	if m := c.removesOther(); m != nil && !c.outvoted(m) {
 		for _, in := range d.world.Cloud.Instances() {
-			if (in.ID == m.Name || m.Name == "" && in.PrivateIP == m.Address) && in.State == awsfake.Running && strings.HasPrefix(in.Lifecycle, "InService") && in.Health == "Healthy" {
+			if d.check.belongsTo(m, &in) && in.State == awsfake.Running && strings.HasPrefix(in.Lifecycle, "InService") && in.Health == "Healthy" {
 				return fmt.Errorf("%s removes member %x, whose instance %s runs in the group", d.node, m.ID, in.ID)
 			}
 		}

@@ -154,6 +154,7 @@ func (p checkedEtcd) Status(ctx context.Context, endpoint string) (effects.EtcdS
 
 func (p checkedEtcd) AddMember(ctx context.Context, endpoints []string, peerURL string, learner bool) (id uint64, err error) {
 	d := p.daemon
+	d.seen.joins = true
 	c := &Command{daemon: d, name: addMember, lane: "etcd", learner: learner}
 	err = c.run(func() error { id, err = p.Etcd.AddMember(ctx, endpoints, peerURL, learner); return err })
 	if err != nil && c.added() {

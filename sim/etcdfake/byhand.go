@@ -189,5 +189,9 @@ func (n *Node) IsForced() bool {
 	return d.state == states.DiskMember && d.damage == intact && !d.swapped() && d.cluster.from != nil
 }
 
+// MayHold reports whether the data directory can be that of a history. A forced one has the cluster ID
+// and a member ID of the original, also if it was forced on a copy of that member's data.
+func (n *Node) MayHold(c *Cluster) bool { return c.from == nil || n.disk.cluster == c }
+
 // WasForcedInto reports whether the data directory is readable, and that of this forced history.
 func (n *Node) WasForcedInto(c *Cluster) bool { return n.IsForced() && n.disk.cluster == c }

@@ -85,7 +85,7 @@ func (w *World) holds(c *etcdfake.Cluster) bool {
 // HoldsMember reports whether the disk has readable data of this member.
 func (n *Node) HoldsMember(c *etcdfake.Cluster, member uint64) bool {
 	id, own := n.Etcd.MemberID()
-	return !n.Terminated && !n.Hung && !n.DataDamaged && id == c.ID() && own == member
+	return !n.Terminated && !n.Hung && !n.DataDamaged && id == c.ID() && own == member && n.Etcd.MayHold(c)
 }
 
 // Keeps reports whether the instance has set aside its data of a cluster that was replaced, to continue with it.
