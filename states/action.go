@@ -12,6 +12,7 @@ type verdict struct {
 	needs    Needs
 	done     bool
 	hopeless time.Time // see memory
+	ending   time.Time // see memory
 	lost     time.Time // see memory
 	alone    time.Time // see memory
 	forked   time.Time // see memory

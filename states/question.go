@@ -14,7 +14,8 @@ type turn struct {
 // memory is what a machine remembers between turns.
 type memory struct {
 	entered  time.Time // when the current state was entered
-	hopeless time.Time // since when its hook holds an instance whose launch cannot succeed, or whose cluster ends; else zero
+	hopeless time.Time // since when its hook holds an instance whose launch cannot succeed; else zero
+	ending   time.Time // since when its hook holds an instance whose cluster ends with the group; else zero
 	lost     time.Time // since when the quorum cannot return; zero while it can, or if that does not matter
 	alone    time.Time // since when other servers may be the cluster; see watchForks
 	forked   time.Time // when they proved to be; zero if they did not, and once the data is away

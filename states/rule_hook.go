@@ -121,7 +121,7 @@ func (t *turn) handleTermination(v *verdict) {
 		v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: v.why})
 		v.done = false
 	case t.endsWithGroup(): // the hook may have held the instance for hours before, so the timeout starts now
-		if v.hopeless = cmp.Or(t.hopeless, t.Now); t.Now.Sub(v.hopeless) < leaveTimeout {
+		if v.ending = cmp.Or(t.ending, t.Now); t.Now.Sub(v.ending) < leaveTimeout {
 			t.heartbeat(v)
 		} else {
 			v.commands = append(v.commands, CompleteHook{Hook: Terminating, Why: "the desired capacity is 0"})
