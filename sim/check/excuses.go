@@ -47,7 +47,7 @@ var (
 	foreignDataWaits       = newExcuse("L4", "the data belongs to another instance or was replaced by hand, and there is no quorum")
 	lastMemberTerminated   = newExcuse("L7", "the last member was terminated too, so a new cluster may form")
 	writerHindered         = newExcuse("A3", "no daemon leads, a request has failed or was slow, or the database is large")
-	forcedMemberWaits      = newExcuse("A3", "the leader may have been forced, and former voters are not terminated, or AWS does not answer whether they are")
+	forcedMemberWaits      = newExcuse("A3", "the leader may have been forced, and former voters are not terminated, or AWS does not answer the requests that would show it")
 )
 
 // excuses reports whether an excuse applies, and counts it if it does.
