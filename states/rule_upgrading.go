@@ -3,6 +3,7 @@ package states
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -10,6 +11,16 @@ import (
 // and releases the lock once its member is healthy again. It derives every step from observations, so a daemon that was
 // restarted in the middle continues where the previous one stopped.
 func (t *turn) upgrade() verdict {
+	v := t.upgradeStep()
+	if t.removed() == Yes && !slices.ContainsFunc(v.commands, isRelease) { // its data may have to wait for joins, which wait for the lock
+		v.commands = append(v.commands, t.releaseUpgradeLock("the member list lacks its owner")...)
+	}
+	return v
+}
+
+func isRelease(c Command) bool { _, is := c.(ReleaseUpgradeLock); return is }
+
+func (t *turn) upgradeStep() verdict {
 	switch {
 	case !t.holdsUpgradeLock():
 		return move(UpgradeEnded, "this member no longer holds the upgrade lock")
