@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,4 +106,19 @@ func (q *groupQuery) keepUnread(now, before []states.Instance, unread []string) 
 		}
 	}
 	return now
+}
+
+// noteOmitted sets since when the auto-scaling group is terminating an instance that EC2 leaves out of
+// its answers. A hook can keep it in the group for long, and until then its absence is not counted.
+func (q *groupQuery) noteOmitted(now, before []states.Instance, described map[string]ec2types.Instance) {
+	for i := range now {
+		in := &now[i]
+		if _, shown := described[in.ID]; shown || !in.Leaving {
+			continue
+		}
+		in.Left = q.at
+		if k := slices.IndexFunc(before, func(was states.Instance) bool { return was.ID == in.ID }); k >= 0 {
+			in.Left = cmp.Or(before[k].Left, q.at)
+		}
+	}
 }

@@ -149,3 +149,22 @@ func TestAskGroup_ReadsHookWhileEC2Fails(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// An instance that a hook holds is still listed by its group, so its absence from EC2 proves nothing.
+func TestAskGroup_GivesUpLeavingInstanceThatEC2Omits(t *testing.T) {
+	r := newRig(t, nil)
+	r.know()
+	held, stays := r.ids[0], r.ids[1]
+	r.condemn()
+	r.cloud.Disguise(held, awsfake.Unlisted, time.Hour)
+	r.cloud.Disguise(stays, awsfake.Unlisted, time.Hour)
+	r.groupNow()
+	first := r.now
+	g := r.groupNow()
+	if in, _ := g.Instance(held); !in.Left.Equal(first) || g.Terminated(held) == states.Yes {
+		t.Errorf("left at %s: %+v", first, in)
+	}
+	if in, _ := g.Instance(stays); !in.InGroup || !in.Left.IsZero() {
+		t.Errorf("it stays in the group: %+v", in)
+	}
+}

@@ -114,6 +114,7 @@ func (q *groupQuery) readInstances(ctx context.Context, r *Region, group *asgtyp
 	described, err := q.describeAll(ctx, r, ids, addresses)
 	if err == nil {
 		seen.instances = q.instances(group, described, r.Name != "")
+		q.noteOmitted(seen.instances, before, described)
 		return seen, nil
 	}
 	if !mayBeDisrupted(err) {
