@@ -4,26 +4,32 @@ import "time"
 
 // finishJoin returns the commands that complete a join once the member is a voter.
 func (t *turn) finishJoin() []Command {
-	local := t.Local()
-	if !local.Serves() {
+	if !t.Local().Serves() {
 		return nil
 	}
-	me, ok := t.Cluster.Member(local.MemberID)
-	voter := t.Cluster.Known == Yes && ok && !me.Learner && me.Started()
+	record := t.recordVoters()
+	if len(record) > 0 && !t.Disk.Joined {
+		// The lock is released even if its owner is unknown: a daemon that died right after the
+		// promotion may have left it.
+		return append(record, ReleaseJoinLock{})
+	}
+	return append(record, t.releaseJoinLock()...)
+}
+
+// recordVoters keeps the record beside the data of a voter up to date.
+func (t *turn) recordVoters() []Command {
+	me, listed := t.Cluster.Member(t.Local().MemberID)
+	if !t.Local().Serves() || t.Cluster.Known != Yes || !listed || me.Learner || !me.Started() {
+		return nil
+	}
 	voters := votersToRecord(t.Cluster.Members).String()
 	if voters != t.Disk.KnownVoters && t.suspectsFork() { // the record is the evidence
 		voters = t.Disk.KnownVoters
 	}
-	switch {
-	case voter && !t.Disk.Joined:
-		// The lock is released even if its owner is unknown: a daemon that died right after the
-		// promotion may have left it.
-		return []Command{RecordJoined{voters}, ReleaseJoinLock{}}
-	case voter && t.Disk.KnownVoters != voters:
-		return append([]Command{RecordJoined{voters}}, t.releaseJoinLock()...)
-	default:
-		return t.releaseJoinLock()
+	if t.Disk.Joined && voters == t.Disk.KnownVoters {
+		return nil
 	}
+	return []Command{RecordJoined{voters}}
 }
 
 // joinLockTTL is the lease of the join lock. It is longer than a short pause of the joining daemon,

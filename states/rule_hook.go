@@ -44,6 +44,9 @@ func (t *turn) cannotServe() string {
 func (t *turn) handleHook(v *verdict) {
 	switch t.Group.Hook.Holds {
 	case NotHeld:
+		if t.Ending.Terminating == Yes && !v.done { // Auto Scaling is eventually consistent, so a hook may hold the instance all the same
+			atMost(&v.needs.Group, slow)
+		}
 	case Launching:
 		t.handleLaunch(v)
 	case Terminating:

@@ -112,6 +112,7 @@ func (t *turn) handOver() (verdict, bool) {
 	case !me.Learner && !t.Cluster.canRemove(me.ID):
 		v.why = "instance is being terminated, but the other members have no quorum without it: keeping etcd running"
 		v.report(TerminationUnsafe, v.why)
+		v.commands = t.recordVoters() // else the next daemon takes the voters that have left for a sign that the server was forced
 		if local.Leader == me.ID {
 			t.makeRoom(&v)
 		}

@@ -61,7 +61,7 @@ func upgradedMember(t *testing.T, lines ...string) *goldenCase {
 	}, lines...)...)
 }
 
-// The lock is released by a member that serves and has been healthy for long enough.
+// The lock is released by a member that serves and has been healthy for long enough, or that was removed.
 func TestCheckNewServer_ReleasesLockOnceHealthy(t *testing.T) {
 	self := func(words string) string { return "members 7 at 3.6 leader i-b: " + words + "i-b 3.6.16, i-c 3.6.16" }
 	for _, c := range []struct {
@@ -77,7 +77,7 @@ func TestCheckNewServer_ReleasesLockOnceHealthy(t *testing.T) {
 		{"no leader", []string{"local i-a leaderless"}, false},
 		{"unhealthy", []string{self("i-a unhealthy 1s, ")}, false},
 		{"health not checked", []string{self("i-a unasked, ")}, false},
-		{"not in the member list", []string{self("")}, false},
+		{"not in the member list", []string{self("")}, true}, // joins would wait for it
 		{"leader not in the member list", []string{"local i-a leader i-d"}, true},
 		{"healthy for 29s", []string{"soak 30s", "local i-a leader i-b for 29s"}, false},
 		{"healthy for 30s", []string{"soak 30s", "local i-a leader i-b for 30s"}, true},
