@@ -20,8 +20,11 @@ type Disk struct {
 	// Swapped is set if the data is not what the server of the record has written: somebody has
 	// restored or copied it.
 	Swapped bool
-	Kept    string // the newest directory in kept/ that may have writes the cluster lacks; empty if there is none
-	Voters  string // the instances of the cluster's voters, as this daemon has recorded them, with spaces between them
+	// MarkedBy is the instance on which this data was last that of a voter. It is only set if the
+	// record names no member.
+	MarkedBy string
+	Kept     string // the newest directory in kept/ that may have writes the cluster lacks; empty if there is none
+	Voters   string // the instances of the cluster's voters, as this daemon has recorded them, with spaces between them
 	// KnownVoters are the same with their member IDs, if the record has those. See [ParseVoters].
 	KnownVoters string
 	// From the record; zero if there is none (data of another supervisor).

@@ -32,6 +32,8 @@ func (d *goldenCase) disk(rest string) error {
 		case strings.HasPrefix(w, "kept="):
 			review := Review{Done: true, Missing: "has changes of 20 keys that the cluster lacks"}
 			d.o.Aside.Directories = append(d.o.Aside.Directories, AsideData{Name: strings.TrimPrefix(w, "kept="), Kept: true, Review: review})
+		case strings.HasPrefix(w, "marked="):
+			disk.MarkedBy = strings.TrimPrefix(w, "marked=")
 		case w == "swapped":
 			disk.Swapped = true
 		case strings.HasPrefix(w, "voters="): // voters=i-a,i-b

@@ -73,7 +73,9 @@ func (s VoterSet) sharesTwo(listed func(id uint64) bool) bool {
 // lastList returns what the server of an instance has last listed, unless the member list has shown
 // that instance since. A server that was told of its removal answers for 40 ms after each start.
 func (t *turn) lastList(instance string) []Member {
-	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && p.LastCluster == cmp.Or(t.Cluster.ID, t.Disk.Cluster) })
+	i := slices.IndexFunc(t.Peers, func(p Peer) bool {
+		return p.InstanceID == instance && p.LastCluster == cmp.Or(t.Cluster.ID, t.Disk.Cluster)
+	})
 	if i < 0 {
 		return nil
 	}

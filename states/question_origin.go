@@ -28,7 +28,7 @@ func (t *turn) origin() origin {
 	// nothing.
 	case t.Self.ID != "" && IsInstanceID(d.Name) && d.Name != t.Self.ID:
 		return ofAnother
-	case d.Swapped:
+	case d.Swapped || t.mayHaveTwin():
 		return swapped
 	case !t.forked.IsZero():
 		return forked
@@ -38,6 +38,20 @@ func (t *turn) origin() origin {
 		return ended
 	}
 	return continues
+}
+
+// mayHaveTwin reports whether the data was copied from another instance, whose server may still run
+// as the same member. Deleting the record starts a server on a copy only if that is ruled out.
+func (t *turn) mayHaveTwin() bool {
+	owner := t.Disk.MarkedBy
+	if t.Self.ID == "" || !IsInstanceID(owner) || owner == t.Self.ID {
+		return false
+	}
+	if t.Group.Known != Yes {
+		return t.Process.Running != Yes
+	}
+	in, listed := t.Group.Instance(owner)
+	return listed && in.State != InstanceStopped && in.State != InstanceTerminated
 }
 
 // isLastOfLostCluster reports whether the hook has held the last instance of a lost cluster for long. Its
@@ -103,5 +117,5 @@ func (o origin) remedy() string {
 	if o == ofAnother {
 		return "move the volume back to that instance, or move the data away if it is not needed"
 	}
-	return "start the other members, or delete appliance.json beside the data to start a server on it"
+	return "start the other members, or delete appliance.json beside the data to start a server on it; if it is a copy, first stop the instance that it is from"
 }

@@ -154,7 +154,7 @@ func (d *Dir) Inspect() states.Disk {
 	disk.Snapshot = newestSnapshot(filepath.Join(d.etcd, "member", "snap"))
 	if disk.State == states.DiskMember {
 		disk.Member, disk.Cluster = identityOf(d.etcd)
-		disk.Swapped = d.swapped(rec, disk.Member)
+		disk.Swapped, disk.MarkedBy = d.swapped(rec, disk.Member), d.markedBy(rec)
 		disk.Voters, disk.KnownVoters = rec.Voters, cmp.Or(rec.VoterIDs, rec.Voters)
 	}
 	disk.Kept = d.newestUnproven(disk.Cluster)
@@ -252,7 +252,7 @@ func (d *Dir) RecordJoined(voters string) error {
 	old := rec
 	rec.Joined, rec.Restored, rec.Fresh = true, false, false
 	rec.Voters, rec.VoterIDs = states.ParseVoters(voters).Instances(), voters
-	if rec.Member, err = d.mark(); err != nil || rec == old {
+	if rec.Member, err = d.mark(rec.Name); err != nil || rec == old {
 		return err
 	}
 	return d.writeRecord(rec)

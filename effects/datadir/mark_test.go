@@ -68,6 +68,23 @@ func TestInspect_NoticesOtherData(t *testing.T) {
 	}
 }
 
+func TestInspect_KnowsWhereUnrecordedDataIsFrom(t *testing.T) {
+	d := open(t, t.TempDir())
+	must(t, d.RecordStart(joining))
+	voter(t, d, oneID)
+	for range 2 { // the second record has never named the instance
+		must(t, d.RecordJoined("i-1 i-2 i-3"))
+		must(t, os.Remove(filepath.Join(d.root, recordName)))
+		if got := d.Inspect(); got.MarkedBy != joining.Name {
+			t.Errorf("without the record: %+v", got)
+		}
+	}
+	write(t, "ddbacc9d4b9e2f7b\n", d.markPath())
+	if got := d.Inspect(); got.MarkedBy != "" || got.Swapped || got.State != states.DiskMember {
+		t.Errorf("with the mark of an older release: %+v", got)
+	}
+}
+
 // Somebody has put the data on another volume, and a link in its place.
 func TestLink_IsFollowedAndStays(t *testing.T) {
 	root, volume := t.TempDir(), t.TempDir()

@@ -1,6 +1,7 @@
 package etcdfake
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -21,6 +22,7 @@ type disk struct {
 	forgot   bool            // its member had more data before
 	plain    bool            // the database that a server of 3.0 or later has made was set aside for one of 2.3
 	unmarked bool            // `etcdutl snapshot restore` has written it: it lacks the mark of the daemon
+	markedBy string          // the instance in that mark
 	zombies  []states.Member // removed members that are still in its database
 	damage   Damage          // a server cannot read it, and finds out when it starts
 	bloated  bool            // old revisions have filled its database
@@ -53,6 +55,9 @@ func (v diskView) Inspect() states.Disk {
 	if d.state == states.DiskMember {
 		s.Cluster, s.Member, s.Swapped, s.Voters = d.cluster.id, d.member, d.swapped(), d.voters
 		s.KnownVoters = d.known
+		if d.recorded == 0 {
+			s.MarkedBy = d.markedBy
+		}
 	}
 	if v.Key != "" && !d.keyed && d.state == states.DiskMember {
 		s.Encryption = states.Unencrypted
@@ -138,7 +143,7 @@ func (v diskView) RecordJoined(voters string) error {
 	d := v.disk
 	if v.DiskError == nil && (!d.joined || d.recorded != d.member || d.known != voters) {
 		d.earlier = d.record
-		d.joined, d.recorded, d.unmarked = true, d.member, false
+		d.joined, d.recorded, d.unmarked, d.markedBy = true, d.member, false, cmp.Or(d.name, d.markedBy)
 		d.voters, d.known = states.ParseVoters(voters).Instances(), voters
 	}
 	return v.DiskError
