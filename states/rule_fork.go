@@ -15,6 +15,9 @@ func (t *turn) watchForks(v *verdict) {
 	if !t.suspectsFork() && !t.lacksInstance() {
 		return
 	}
+	if len(t.recordVoters()) > 0 && !t.suspectsFork() {
+		return // the voters have changed, so the search begins again: earlier answers may be from members that have left since
+	}
 	v.alone = cmp.Or(t.alone, t.Now)
 	lasts := t.Now.Sub(v.alone) > reportAfter
 	if !t.suspectsFork() && !lasts {
