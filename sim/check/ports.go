@@ -42,6 +42,9 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 	})
 	if err == nil {
 		d.process.Adopted = false
+		if n.DiskLost && !n.Etcd.Disk().Inspect().Minor.Known() { // the disk was lost between the record and the start
+			n.RanBefore, n.RecordDamaged = s.Minor, true
+		}
 		if s.State == states.ClusterNew && served != nil {
 			d.world.Reached(result.Straggler)
 		}
