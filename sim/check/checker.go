@@ -61,6 +61,7 @@ type daemon struct {
 	answers answers
 	calls   calls
 	join    joinLock
+	refused time.Duration // when a request for the status of its own server last failed
 }
 
 // instance is what the checks remember of an instance.

@@ -151,8 +151,13 @@ func (p checkedEtcd) Keys(ctx context.Context, endpoints []string, prefix string
 }
 
 func (p checkedEtcd) Status(ctx context.Context, endpoint string) (effects.EtcdStatus, error) {
-	p.daemon.count(callStatus, nil)
-	return p.Etcd.Status(ctx, endpoint)
+	d := p.daemon
+	d.count(callStatus, nil)
+	status, err := p.Etcd.Status(ctx, endpoint)
+	if err != nil && strings.Contains(endpoint, "//"+d.node.Address+":") {
+		d.refused = d.world.Now
+	}
+	return status, err
 }
 
 func (p checkedEtcd) AddMember(ctx context.Context, endpoints []string, peerURL string, learner bool) (id uint64, err error) {

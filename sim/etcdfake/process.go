@@ -125,6 +125,9 @@ func (v processView) Start(start states.StartEtcd) error {
 		n.last = states.Process{Running: states.No, Minor: start.Minor, Exited: now, Reason: states.ExitUnstarted, Exits: exits + 1}
 		return errors.New("no such server")
 	}
+	if start.State != states.ClusterRestart { // also if the disk was replaced after the start was recorded
+		n.disk.encryption, n.disk.keyed = start.Encryption, n.Key != ""
+	}
 	w.lastPID++
 	n.proc = &process{
 		node: n, disk: n.disk, start: start, version: n.release(start.Minor), keyed: n.Key != "", trust: n.trust, began: now, listens: now.Add(n.StartDelay + w.opens(n.disk)),
