@@ -64,6 +64,9 @@ func (e *Effects) addressOf(in *states.Instance) string {
 // silenceGap is how long the peers may not be queried before a silence is counted from the start.
 const silenceGap = 30 * time.Second
 
+// bootSilence is how long an instance that EC2 lists as running may drop packets because it boots.
+const bootSilence = time.Minute
+
 // remember adds to the answer of a peer what is known from its earlier ones.
 func (e *Effects) remember(p *states.Peer, at time.Time) {
 	var was states.Peer
@@ -78,6 +81,9 @@ func (e *Effects) remember(p *states.Peer, at time.Time) {
 	}
 	if !serves(*p) {
 		p.Served, p.LastAt, p.LastCluster = was.Served, was.LastAt, was.LastCluster
+		if p.Answers == states.No && !was.Silent.IsZero() && at.Sub(was.Silent) > bootSilence { // a server that hung may have ended
+			p.Served, e.facts.LastServer = true, at
+		}
 		p.LastMembers, p.LastVoters, p.Left = was.LastMembers, was.LastVoters, was.Left
 		return
 	}

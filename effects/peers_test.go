@@ -56,3 +56,24 @@ func TestAskPeers_AsksMemberThatEC2Omits(t *testing.T) {
 		t.Errorf("its server was not found: %+v", o.Peers)
 	}
 }
+
+// A server that hangs is silent, and its port refuses connections while it is restarted.
+func TestAskPeers_TakesLongSilenceForServer(t *testing.T) {
+	for silence, want := range map[int]bool{20: false, 90: true} {
+		r := newRig(t, nil)
+		r.know()
+		second := r.facts.Group.Instances[1]
+		for range silence {
+			r.pass(time.Second)
+			r.turn(states.Needs{Peers: time.Second})
+		}
+		r.peers[second.Address] = ErrRefused
+		r.pass(time.Second)
+		r.turn(states.Needs{Peers: time.Second})
+		o := r.Observe()
+		served := slices.ContainsFunc(o.Peers, func(p states.Peer) bool { return p.InstanceID == second.ID && p.Served })
+		if served != want || o.LastServer.Equal(r.now) != want {
+			t.Errorf("after %d s: served %v, last server %s ago", silence, served, r.now.Sub(o.LastServer))
+		}
+	}
+}

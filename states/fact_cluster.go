@@ -168,8 +168,8 @@ type Peer struct {
 	ClusterID      uint64
 	ClusterVersion MinorVersion // unknown until that cluster has determined it
 	Members        []Member
-	// Served is set once the instance has answered as a member of a formed cluster: it has data,
-	// also while its server is down.
+	// Served is set once the instance has answered as a member of a formed cluster, or has refused a
+	// connection after a long silence: it may have data, also while its server is down.
 	Served bool
 	// What it answered last, also if its server is down by now.
 	LastAt      time.Time
