@@ -190,7 +190,7 @@ func (t *turn) hasRivalSince(since time.Time) bool {
 func (t *turn) ownVoters() VoterSet {
 	switch {
 	case t.isStranded():
-		return slices.DeleteFunc(t.recordedVoters(), func(v Voter) bool { return v.ID == 0 })
+		return votersIn(t.Cluster.Remaining) // not the record, which is old if the daemon was paused
 	case t.Now.Sub(t.Cluster.Asked) < memberListTimeout: // a list that has grown since would look like another
 		return votersIn(t.Cluster.Members)
 	}
@@ -200,7 +200,8 @@ func (t *turn) ownVoters() VoterSet {
 // isStranded reports whether the server of a voter has run without a quorum for long. If it has joined a
 // forced member that gave way, it gets none again, and keeps telling the others that they were removed.
 func (t *turn) isStranded() bool {
-	return t.Cluster.Known == No && t.Now.Sub(t.Cluster.Lost) > reportAfter && t.Process.Running == Yes && t.Disk.Joined
+	lasts := t.Cluster.Known == No && t.Now.Sub(t.Cluster.Lost) > reportAfter
+	return lasts && t.Process.Running == Yes && t.Disk.Joined && !t.Local().hasLeader()
 }
 
 func (t *turn) answeredLately(instance string, since time.Time) bool {
