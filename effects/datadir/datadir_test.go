@@ -468,3 +468,15 @@ func TestEncryption_SurvivesLostRecordAndEndsWithData(t *testing.T) {
 		t.Errorf("%s without data", got)
 	}
 }
+
+func TestUseKey_DeletesCertificatesOnlyOnce(t *testing.T) {
+	d := open(t, t.TempDir())
+	certificate := filepath.Join(d.root, "tls", "peer.pem")
+	for i, stays := range []bool{false, true} {
+		write(t, "certificate", certificate)
+		must(t, d.UseKey("alias/new"))
+		if exists(certificate) != stays {
+			t.Errorf("call %d: the certificate stays: %v", i+1, !stays)
+		}
+	}
+}

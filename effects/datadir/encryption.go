@@ -14,8 +14,11 @@ import (
 const KeyFile = "tls/authority-key"
 
 // UseKey stores the authority keys with which the next daemon starts. Before this instance is a member that uses TLS, its certificates may come from another key,
-// and are deleted.
+// and are deleted. Repeating it deletes none of the new ones.
 func (d *Dir) UseKey(names string) error {
+	if stored, err := os.ReadFile(filepath.Join(d.root, KeyFile)); err == nil && string(stored) == names+"\n" {
+		return nil
+	}
 	if disk := d.Inspect(); disk.State == states.DiskEmpty || disk.Encryption == states.Unencrypted {
 		certificates, err := filepath.Glob(filepath.Join(d.root, "tls", "*.pem"))
 		if err != nil {

@@ -117,7 +117,7 @@ func (p *process) update(id uint64, url string) error {
 
 // UseKey implements [effects.Disk].
 func (v diskView) UseKey(names string) error {
-	if v.DiskError != nil {
+	if v.DiskError != nil || v.Key == names {
 		return v.DiskError
 	}
 	if v.Key = names; v.disk.state == states.DiskEmpty || v.Inspect().Encryption == states.Unencrypted {
