@@ -25,6 +25,7 @@ type Checker struct {
 	incidents []etcdfake.Incident // those since the last event
 	serving   map[uint64]bool     // the clusters that have ever served
 	disowned  map[uint64]bool     // the clusters that a daemon has named as replaced in the claim
+	outvoted  map[uint64]bool     // the members whose data has differed from that of a majority
 	upgrade   upgrade
 	goals     goals
 	archived  archived
@@ -40,7 +41,7 @@ type Checker struct {
 func New(w *world.World) *Checker {
 	return &Checker{
 		world: w, daemons: map[*world.Daemon]*daemon{}, instances: map[*world.Node]*instance{},
-		serving: map[uint64]bool{}, disowned: map[uint64]bool{},
+		serving: map[uint64]bool{}, disowned: map[uint64]bool{}, outvoted: map[uint64]bool{},
 		archived: archived{
 			objects: map[string][]byte{}, folders: map[string]*folder{}, heads: map[string]ledger.Write{},
 			restored: map[uint64]bool{}, flushed: map[string]uint64{},
@@ -123,6 +124,7 @@ func (c *Checker) Event() {
 	ask(c, c, func(k *Check) func(*Checker) error { return k.Event })
 	if cluster := c.world.Served(); cluster != nil {
 		c.noteHealth(cluster)
+		c.noteOutvoted(cluster)
 		c.noteUpgrade(cluster)
 		c.clusterGoals(cluster)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -22,9 +23,19 @@ func (c *Command) removesOther() *states.Member {
 	return m
 }
 
-// outvoted reports whether the data of a member differs from that of the majority.
+// outvoted reports whether the data of a member differs from that of the majority. It stays wrong
+// if one of that majority leaves.
 func (c *Command) outvoted(m *states.Member) bool {
-	return c.served() != nil && c.served().Outvoted(m.ID)
+	return c.daemon.check.outvoted[m.ID] || c.served() != nil && c.served().Outvoted(m.ID)
+}
+
+func (c *Checker) noteOutvoted(cluster *etcdfake.Cluster) {
+	if !cluster.Differs() {
+		return
+	}
+	for _, m := range cluster.Members() {
+		c.outvoted[m.ID] = c.outvoted[m.ID] || cluster.Outvoted(m.ID)
+	}
 }
 
 // belongsTo reports whether a member is that of an instance. One that has never started has only an
