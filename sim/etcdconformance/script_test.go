@@ -119,7 +119,16 @@ func (s *script) serves(n int) bool {
 // lists reports whether a quorum read through the server of a node succeeds.
 func (s *script) lists(n int) bool {
 	_, err := s.etcd.Members(s.context(), s.urls(n))
-	return err == nil
+	return err == nil && s.catchUp(n) == nil
+}
+
+// catchUp waits until a server has applied all changes. Before 3.5 its member list does not.
+func (s *script) catchUp(via ...int) error {
+	if !s.minor().Less(v35) {
+		return nil
+	}
+	_, err := s.etcd.Keys(s.context(), s.urls(via...), effects.KeyPrefix)
+	return err
 }
 
 // id returns the member ID of a node, from any of the other given nodes.
@@ -162,7 +171,9 @@ func (s *script) down(n int, rest ...int) {
 	s.t.Helper()
 	s.kill(n)
 	s.pass(noticeTime)
-	s.until("the others serve", func() bool { return !slices.ContainsFunc(rest, func(m int) bool { return !s.lists(m) }) })
+	for _, m := range rest {
+		s.until("the others accept writes", func() bool { return s.operator(m).write(1) == nil })
+	}
 }
 
 // others returns the nodes without n.
