@@ -163,15 +163,19 @@ var joining = []testCase{
 		name: "no member can be added while a server has been connected for less than 5 s", from: v31,
 		run: func(s *script) {
 			s.form(1, 2, 3)
-			s.stop(3)
-			s.start(3, states.ClusterRestart)
-			s.until("3 serves", func() bool { return s.serves(3) })
+			// A server serves only after 7 s if its first proposal is dropped, and is connected meanwhile.
+			s.until("3 serves soon after its start", func() bool {
+				s.down(3, 1, 2)
+				began := s.now()
+				s.start(3, states.ClusterRestart)
+				s.until("3 serves", func() bool { return s.serves(3) })
+				return s.now().Sub(began) < 3*time.Second
+			})
 			s.note("at once, through it: %s", outcome(s.addOnce(4, true, 3)))
 			s.note("at once, through another: %s", outcome(s.addOnce(4, true, 1)))
 			s.note("after a while: %s", outcome(s.retry(func() error { return s.addOnce(4, true, 3) })))
 		},
 		want: `
-			exit 3: stopped
 			at once, through it: unhealthy
 			at once, through another: unhealthy
 			after a while: ok`,

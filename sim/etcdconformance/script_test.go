@@ -190,24 +190,20 @@ func (s *script) retry(call func() error) error {
 	return err
 }
 
-// change makes a change of the member list, and waits until the leader has applied it. A follower
-// can answer earlier, and until then raft silently drops the next change (pendingConf).
+// change requests a change of the member list, and waits until the leader has applied it, even if it
+// was rejected. A follower can answer earlier, and until then raft silently drops the next change
+// (pendingConf).
 func (s *script) change(via int, call func() error) string {
 	err := s.retry(call)
-	s.until("the leader has applied the change", func() bool { return err != nil || !s.leaderLags(via) })
-	return outcome(err)
-}
-
-// leaderLags reports whether the leader lists another number of members than the server of a node.
-func (s *script) leaderLags(n int) bool {
-	st, _ := s.etcd.Status(s.context(), s.url(n))
-	own, _ := s.peers().Ask(s.context(), s.address(n))
-	i := slices.IndexFunc(own.Members, func(m states.Member) bool { return m.ID == st.Leader })
-	if i < 0 {
-		return false
+	st, _ := s.etcd.Status(s.context(), s.url(via))
+	own, _ := s.peers().Ask(s.context(), s.address(via))
+	for n := range 10 {
+		leads := func(m states.Member) bool { return m.ID == st.Leader && m.Address == s.address(n) }
+		if n != via && slices.ContainsFunc(own.Members, leads) {
+			_ = s.lists(n) // it fails if the change has cost the quorum
+		}
 	}
-	leader, err := s.peers().Ask(s.context(), own.Members[i].Address)
-	return err == nil && len(leader.Members) != len(own.Members)
+	return outcome(err)
 }
 
 func (s *script) addOnce(n int, learner bool, via ...int) error {
