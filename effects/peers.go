@@ -45,7 +45,7 @@ func (e *Effects) askPeers() task {
 }
 
 // addressOf returns where a server may answer on an instance; empty if none can. EC2 is eventually
-// consistent, and can omit a running instance or its address. The claim still has that of a member.
+// consistent, and can omit a running instance or its address. The claim still has a member's address.
 func (e *Effects) addressOf(in *states.Instance) string {
 	if in.Up() {
 		return in.Address

@@ -20,7 +20,7 @@ type Disk struct {
 	// Swapped is set if the data is not what the server of the record has written: somebody has
 	// restored or copied it.
 	Swapped bool
-	// MarkedBy is the instance on which this data was last that of a voter. It is only set if the
+	// MarkedBy is the last instance that used this data as a voter. It is only set if the
 	// record names no member.
 	MarkedBy string
 	Kept     string // the newest directory in kept/ that may have writes the cluster lacks; empty if there is none

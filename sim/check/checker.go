@@ -25,7 +25,7 @@ type Checker struct {
 	incidents []etcdfake.Incident // those since the last event
 	serving   map[uint64]bool     // the clusters that have ever served
 	disowned  map[uint64]bool     // the clusters that a daemon has named as replaced in the claim
-	outvoted  map[uint64]bool     // the members whose data has differed from that of a majority
+	outvoted  map[uint64]bool     // the members whose data has differed from a majority's
 	upgrade   upgrade
 	goals     goals
 	archived  archived

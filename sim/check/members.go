@@ -23,8 +23,8 @@ func (c *Command) removesOther() *states.Member {
 	return m
 }
 
-// outvoted reports whether the data of a member differs from that of the majority. It stays wrong
-// if one of that majority leaves.
+// outvoted reports whether the data of a member differs from the majority's. It stays wrong
+// if a member of that majority leaves.
 func (c *Command) outvoted(m *states.Member) bool {
 	return c.daemon.check.outvoted[m.ID] || c.served() != nil && c.served().Outvoted(m.ID)
 }
@@ -38,7 +38,7 @@ func (c *Checker) noteOutvoted(cluster *etcdfake.Cluster) {
 	}
 }
 
-// belongsTo reports whether a member is that of an instance. One that has never started has only an
+// belongsTo reports whether a member runs on an instance. One that has never started has only an
 // address, which EC2 gives to another instance after a termination.
 func (c *Checker) belongsTo(m *states.Member, in *awsfake.Instance) bool {
 	if m.Name != "" || in.PrivateIP != m.Address {

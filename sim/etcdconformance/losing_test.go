@@ -66,7 +66,7 @@ var losing = []testCase{
 			}
 			s.start(1, states.ClusterRestart)
 			s.listens(1)
-			s.pass(3 * time.Second) // it first has the version of its database, and then those of its log, from 3.0 on
+			s.pass(3 * time.Second) // it reports its database's version first, then replays the versions in its log, from 3.0 on
 			s.until("it has applied its log", func() bool { return s.settled(1) })
 			s.until("the client has connected again", func() bool { // gRPC pauses after a refusal
 				_, err := s.etcd.Status(s.context(), s.url(1))

@@ -189,7 +189,7 @@ func (n *Node) IsForced() bool {
 	return d.state == states.DiskMember && d.damage == intact && !d.swapped() && d.cluster.from != nil
 }
 
-// MayHold reports whether the data directory can be that of a history. A forced one has the cluster ID
+// MayHold reports whether the data directory can belong to a history. A forced one has the cluster ID
 // and a member ID of the original, also if it was forced on a copy of that member's data.
 func (n *Node) MayHold(c *Cluster) bool { return c.from == nil || n.disk.cluster == c }
 
