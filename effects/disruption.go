@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
@@ -83,12 +84,11 @@ func keepAddresses(now, before []states.Instance) []states.Instance {
 
 // keepUnread completes an answer with the instances that EC2 cannot describe now: as they were before,
 // and if this daemon has never seen one, with what the auto-scaling group says of it.
-func (q *groupQuery) keepUnread(now, before []states.Instance, unread []string) []states.Instance {
+func keepUnread(now, before []states.Instance, unread []string) []states.Instance {
 	for _, id := range unread {
 		has := func(in states.Instance) bool { return in.ID == id }
 		i := slices.IndexFunc(now, has)
-		listed := i >= 0 // by the auto-scaling group
-		if !listed {
+		if i < 0 {
 			now = append(now, states.Instance{ID: id})
 			i = len(now) - 1
 		}
@@ -98,22 +98,19 @@ func (q *groupQuery) keepUnread(now, before []states.Instance, unread []string) 
 			*in = before[k]
 			in.InGroup, in.Leaving, in.Unhealthy = listing.InGroup, listing.Leaving, listing.Unhealthy
 		}
-		switch {
-		case listed && !in.Leaving || in.State == states.InstanceTerminated:
-			in.Left = time.Time{}
-		case in.Left.IsZero():
-			in.Left = q.at
-		}
 	}
 	return now
 }
 
-// noteOmitted sets since when the auto-scaling group is terminating an instance that EC2 leaves out of
-// its answers. A hook can keep it in the group for long, and until then its absence is not counted.
-func (q *groupQuery) noteOmitted(now, before []states.Instance, described map[string]ec2types.Instance) {
+// noteLeft sets since when the auto-scaling group is terminating an instance that EC2 does not describe,
+// or no longer lists it. A hook can keep it in the group for long, and until then its absence is not counted.
+func (q *groupQuery) noteLeft(now, before []states.Instance, group *asgtypes.AutoScalingGroup, described map[string]ec2types.Instance) {
 	for i := range now {
 		in := &now[i]
-		if _, shown := described[in.ID]; shown || !in.Leaving {
+		_, shown := described[in.ID]
+		listed := slices.ContainsFunc(group.Instances, func(l asgtypes.Instance) bool { return aws.ToString(l.InstanceId) == in.ID })
+		if shown || listed && !in.Leaving || in.State == states.InstanceTerminated {
+			in.Left = time.Time{}
 			continue
 		}
 		in.Left = q.at

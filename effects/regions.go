@@ -114,7 +114,7 @@ func (q *groupQuery) readInstances(ctx context.Context, r *Region, group *asgtyp
 	described, err := q.describeAll(ctx, r, ids, addresses)
 	if err == nil {
 		seen.instances = q.instances(group, described, r.Name != "")
-		q.noteOmitted(seen.instances, before, described)
+		q.noteLeft(seen.instances, before, group, described)
 		return seen, nil
 	}
 	if !mayBeDisrupted(err) {
@@ -129,7 +129,8 @@ func (q *groupQuery) readInstances(ctx context.Context, r *Region, group *asgtyp
 	if len(described) == 0 {
 		return regionSeen{}, err
 	}
-	seen.instances = keepAddresses(q.keepUnread(q.instances(group, described, r.Name != ""), before, unread), before)
+	seen.instances = keepAddresses(keepUnread(q.instances(group, described, r.Name != ""), before, unread), before)
+	q.noteLeft(seen.instances, before, group, described)
 	seen.unread = cmp.Or(unreadErr, err) // the call for all also finds instances whose IDs are not known
 	return seen, nil
 }
@@ -238,7 +239,7 @@ func mergeRegions(seen []regionSeen) states.Group {
 		g.Desired += r.desired
 		g.Instances = append(g.Instances, r.instances...)
 	}
-	// A region whose EC2 fails also has entries for the members of the others; see [groupQuery.keepUnread].
+	// A region whose EC2 fails also has entries for the members of the others; see [keepUnread].
 	// Only the instance's own region knows its availability zone, so that entry is kept. If none does, the latest Left is kept.
 	slices.SortFunc(g.Instances, func(a, b states.Instance) int {
 		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(b.AvailabilityZone, a.AvailabilityZone), b.Left.Compare(a.Left))
