@@ -62,7 +62,7 @@ type daemon struct {
 	answers answers
 	calls   calls
 	join    joinLock
-	refused time.Duration // when a request for the status of its own server last failed
+	reached time.Duration // when its own server last answered a request for its status
 }
 
 // instance is what the checks remember of an instance.

@@ -154,8 +154,8 @@ func (p checkedEtcd) Status(ctx context.Context, endpoint string) (effects.EtcdS
 	d := p.daemon
 	d.count(callStatus, nil)
 	status, err := p.Etcd.Status(ctx, endpoint)
-	if err != nil && strings.Contains(endpoint, "//"+d.node.Address+":") {
-		d.refused = d.world.Now
+	if err == nil && strings.Contains(endpoint, "//"+d.node.Address+":") {
+		d.reached = d.world.Now
 	}
 	return status, err
 }
