@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -346,4 +347,37 @@ func TestWriter_ExclusiveEndsInTheLastFolder(t *testing.T) {
 			})
 		})
 	}
+}
+
+// agreeing is a cluster whose members all have the same data.
+type agreeing struct{ *fakeEtcd }
+
+func (agreeing) Agree(context.Context, int64) error { return nil }
+
+// A follower of a forced member may verify the archive before the leader has begun its own folder.
+func TestVerifyAndRepair_WaitsForTheFolderOfAnotherHistory(t *testing.T) {
+	inBubble(t, func(a *bench) {
+		b := a.twin()
+		a.write(5, 0)
+		b.write(5, 0)
+		_, stop := a.run()
+		time.Sleep(20 * time.Second)
+		for _, both := range []*bench{a, b} {
+			both.write(5, 0)
+		}
+		a.etcd.put("a", "k")
+		b.etcd.put("b", "k")
+		time.Sleep(20 * time.Second)
+		stop()
+		go func() {
+			time.Sleep(10 * time.Second)
+			b.archived()
+		}()
+		c := Config{Store: b.store, Temp: func() (File, error) { return TempFile("") }}
+		result, err := VerifyAndRepair(b.Context(), c, agreeing{b.etcd}, CompareIn(b.TempDir()), nil)
+		if err != nil || result.Damage != "" {
+			b.Errorf("result %+v, error %v", result, err)
+		}
+		time.Sleep(time.Minute)
+	})
 }
