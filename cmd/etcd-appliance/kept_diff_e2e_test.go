@@ -250,7 +250,7 @@ func TestKeptDiff_ProvesNothingThatCompactionHides(t *testing.T) {
 		t.Errorf("the cluster still has the only key: %v: %v", finding, keys)
 	}
 	compact("k")
-	if keys, finding := f.diff(cluster); finding.IsProof() || finding.Missing != 0 || keys["k"] != "1" {
+	if keys, finding := f.diff(cluster); finding.IsProof() || finding.Missing != 0 || !finding.Alone || keys["k"] != "1" {
 		t.Errorf("it is unknown whether the cluster had that value: %v: %v", finding, keys)
 	}
 }

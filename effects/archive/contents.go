@@ -17,6 +17,7 @@ import (
 type Contents struct {
 	Revision     int64
 	AuthRevision uint64
+	Members      int               // how many the database lists
 	Records      map[string][]byte // by key: an encoded mvccpb.KeyValue, which can stay in the mapped file
 	Ignore       string            // a prefix of keys that are not compared; empty: all are
 }
@@ -42,10 +43,13 @@ type Missing struct {
 type Finding struct {
 	Missing int    `json:"missing"`           // changes that the cluster certainly lacks
 	Unknown string `json:"unknown,omitempty"` // why there may be more
+	// Alone is set if the data lists a single member, as it does after --force-new-cluster. Then the
+	// cluster may not continue its history.
+	Alone bool `json:"alone,omitempty"`
 }
 
 // IsProof reports whether the cluster is shown to have everything.
-func (f Finding) IsProof() bool { return f == Finding{} }
+func (f Finding) IsProof() bool { return f.Missing == 0 && f.Unknown == "" }
 
 func (f Finding) String() string {
 	switch {
@@ -71,7 +75,7 @@ func (c *Contents) Compare(ctx context.Context, cluster Past, found func(Missing
 	if err != nil {
 		return Finding{}, err
 	}
-	var f Finding
+	f := Finding{Alone: c.Members == 1}
 	note := func(m Missing) {
 		switch {
 		case c.Ignore != "" && strings.HasPrefix(m.Key, c.Ignore):

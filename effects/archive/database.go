@@ -24,6 +24,7 @@ var (
 	leaseBucket   = []byte("lease")
 	authBucket    = []byte("auth")
 	clusterBucket = []byte("cluster")
+	membersBucket = []byte("members")
 )
 
 // appliedKey is in metaBucket.
@@ -291,6 +292,9 @@ func ViewContents(path string, view func(c *Contents, applied uint64, leases map
 		})
 		if meta := tx.Bucket(metaBucket); meta != nil && len(meta.Get(appliedKey)) == 8 {
 			applied = binary.BigEndian.Uint64(meta.Get(appliedKey))
+		}
+		if members := tx.Bucket(membersBucket); members != nil {
+			c.Members = members.Stats().KeyN
 		}
 		if bucket := tx.Bucket(leaseBucket); bucket != nil {
 			_ = bucket.ForEach(func(k, _ []byte) error { // fails only if the function does

@@ -162,7 +162,7 @@ func (r *review) run(ctx context.Context, d states.AsideData) error {
 		case d.Kept:
 		case finding.IsProof():
 			return r.discard(d, states.InCluster, "the cluster has all its content")
-		case r.Archived && finding.Missing == 0 && !d.IsOfOther(r.cluster):
+		case r.Archived && finding.Missing == 0 && !finding.Alone && !d.IsOfOther(r.cluster):
 			// The cluster continues its history, and nothing that can be read contradicts that.
 			object, err := r.copy(ctx, d, false)
 			if err != nil {

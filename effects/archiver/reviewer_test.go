@@ -90,6 +90,7 @@ func TestReviewer_DeletesOnlyWithProof(t *testing.T) {
 		"unreadable":                     {finding: unknown, withArchive: "copied to set-aside/old-i-a-0000000000000007.tar.zst; deleted: in the archive", andWithout: reported},
 		"unreadable, forced":             {data: states.AsideData{Kept: true}, finding: unknown, withArchive: copied, andWithout: reported},
 		"unreadable, of another cluster": {data: states.AsideData{Cluster: 8}, finding: unknown, withArchive: copied, andWithout: reported},
+		"unreadable, lists one member":   {finding: archive.Finding{Unknown: "damaged", Alone: true}, withArchive: copied, andWithout: reported},
 		"the cluster fails":              {clusterErr: failure, withArchive: untouched, andWithout: untouched},
 		"the bucket fails":               {finding: unknown, bucketErr: failure, withArchive: untouched, andWithout: reported},
 		"the bucket fails, with a write": {finding: missing, bucketErr: failure, withArchive: reported, andWithout: reported},

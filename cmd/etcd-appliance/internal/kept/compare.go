@@ -59,7 +59,7 @@ func (c *Comparison) compare(ctx context.Context, database, etcd string) (archiv
 	// Entries that only the log has may never have been committed, so they prove no loss.
 	applied, _, err := c.once(ctx, database, "", func(archive.Missing) {})
 	if applied.Missing == 0 {
-		f = archive.Finding{Unknown: "its log has writes that it has not applied, and the cluster lacks them"}
+		f.Missing, f.Unknown = 0, "its log has writes that it has not applied, and the cluster lacks them"
 	}
 	return f, err
 }
