@@ -43,7 +43,7 @@ func (c *Cluster) fork(d *disk) *Cluster {
 		}
 	}
 	f := &Cluster{
-		world: c.world, id: c.id, token: c.token, from: origin, index: d.index, acked: min(c.acked, d.index), configs: []config{{d.index, now, own}},
+		world: c.world, id: c.id, token: c.token, from: origin, parent: c, index: d.index, acked: min(c.acked, d.index), configs: []config{{d.index, now, own}},
 		removed: removed, begun: slices.Clone(c.begun), locks: slices.Clone(c.locks), keys: slices.Clone(c.keys), keyed: c.keyed,
 		history: d.content, compacted: c.compacted, auth: c.auth, protected: c.protected, term: c.term,
 		version: c.version, versionIndex: min(c.versionIndex, d.index), versionAt: c.versionAt,
@@ -123,6 +123,9 @@ func (n *Node) copyData() disk {
 // Forks are the cluster, and then the histories of members that were forced to be
 // clusters of their own, in the order in which they began. All have the same cluster ID.
 func (c *Cluster) Forks() []*Cluster { return append([]*Cluster{c}, c.forks...) }
+
+// Parent returns the history that the first member had before it was forced; nil if it was not.
+func (c *Cluster) Parent() *Cluster { return c.parent }
 
 // Forced is the history that serves under the ID of the cluster because one of its members was forced;
 // nil if there is none. Of several it is the one with most members, and then the newest.

@@ -17,11 +17,12 @@ import (
 // Cluster is one cluster ID: its committed log, of which the length is kept, and the members and locks of that log. A server that is forced
 // to be a cluster of its own has another log under the same ID, see [World.Force].
 type Cluster struct {
-	world *World
-	id    uint64
-	token string
-	forks []*Cluster
-	from  *Cluster // which has this one among its forks; nil if it is none
+	world  *World
+	id     uint64
+	token  string
+	forks  []*Cluster
+	from   *Cluster // which has this one among its forks; nil if it is none
+	parent *Cluster // the history that its first member had before it was forced
 
 	index      uint64               // length of the committed log
 	acked      uint64               // index of the last acknowledged write
