@@ -47,9 +47,11 @@ func (t *turn) hasUnarchivedWrites() bool {
 }
 
 // mayEndWithGroup reports whether a member that has not left its cluster is being terminated, and the
-// desired capacity is 0 or could not be read since. The record may not say that it is a voter.
+// desired capacity is 0 or could not be read since. The record may not say that it is a voter. If a
+// voter was stopped without leaving, the capacity was 0 then: a later answer of Auto Scaling can be older.
 func (t *turn) mayEndWithGroup() bool {
-	mayBeZero := t.Group.At.Before(t.entered) || t.Group.Desired == 0
+	wasZero := t.Process.Reason == ExitStopped && t.Disk.Joined && t.Ending.Shutdown != Yes && !t.holdsUpgradeLock()
+	mayBeZero := t.Group.At.Before(t.entered) || t.Group.Desired == 0 || wasZero
 	return t.Ending.Terminating == Yes && mayBeZero && !t.hasLeft() && t.removed() != Yes && t.origin() == continues
 }
 
