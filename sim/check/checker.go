@@ -62,6 +62,7 @@ type daemon struct {
 	answers answers
 	calls   calls
 	join    joinLock
+	started time.Duration
 	reached time.Duration // when its own server last answered a request for its status
 }
 
@@ -88,7 +89,7 @@ func (c *Checker) instance(n *world.Node) *instance {
 
 // Started replaces the ports of a daemon by checked ones.
 func (c *Checker) Started(p *world.Daemon, o *effects.Options) {
-	d := &daemon{check: c, world: c.world, node: p.Node, process: p, seen: c.instance(p.Node)}
+	d := &daemon{check: c, world: c.world, node: p.Node, process: p, seen: c.instance(p.Node), started: c.world.Now}
 	c.daemons[p] = d
 	o.AutoScaling = checkedGroup{o.AutoScaling, d, 0}
 	o.Process = checkedProcess{o.Process, d}
