@@ -32,13 +32,14 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 	d, n := p.daemon, p.daemon.node
 	served := d.world.Served()
 	err := (&Command{daemon: d, name: startEtcd, start: s}).run(func() error {
-		if n.RanBefore == s.Minor {
-			n.RanBefore = states.MinorVersion{}
-		}
 		if n.Etcd.Process().Inspect().Reason != states.ExitStopped {
 			d.count(callStart, nil)
 		}
-		return p.Process.Start(s)
+		err := p.Process.Start(s)
+		if n.RanBefore == s.Minor && n.Etcd.Running() { // else it has failed before it opened the data
+			n.RanBefore = states.MinorVersion{}
+		}
+		return err
 	})
 	if err == nil {
 		d.process.Adopted = false
