@@ -165,7 +165,7 @@ func harmData(f *Injector, n *world.Node, e plan.Fault) {
 	default:
 		f.world.Etcd.Corrupt(n.ID)
 	}
-	n.DataDamaged = true
+	n.DataDamaged = n.Etcd.DiskState() != states.DiskEmpty // else the data that it gets later is intact
 	n.RejoinGoal = map[plan.Kind]result.Goal{Corrupt: result.CorruptRejoined, Damage: result.Goals}[e.Kind]
 }
 
