@@ -1,6 +1,7 @@
 package states
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -46,12 +47,29 @@ func (t *turn) nextServer() MinorVersion {
 // oldestServer returns the oldest installed minor that can read the data and is not newer than the
 // wanted one. A server that is too old need not reject the data: 3.0 panics on data of 3.7.
 func (t *turn) oldestServer() MinorVersion {
+	least := cmp.Or(t.Disk.Version, t.versionOfPeers())
 	for _, minor := range t.Servers {
-		if !minor.Less(t.Disk.Version) && minor.Less(t.Wanted) {
+		if !minor.Less(least) && minor.Less(t.Wanted) {
 			return minor
 		}
 	}
 	return t.Wanted
+}
+
+// versionOfPeers returns the version of the cluster of this data, if a peer has told it. The data of a
+// learner that has received nothing rejects no server, and 3.7 ends for good on what 3.5 publishes.
+func (t *turn) versionOfPeers() MinorVersion {
+	for _, p := range t.runningClusters() {
+		if p.ClusterID == t.Disk.Cluster {
+			return p.ClusterVersion
+		}
+	}
+	return MinorVersion{}
+}
+
+// lacksVersion reports whether nothing says which server to start: no record, no data and no peer.
+func (t *turn) lacksVersion() bool {
+	return !cmp.Or(t.Disk.Minor, t.Disk.Version, t.versionOfPeers()).Known()
 }
 
 // isInstalled reports whether the server of a minor is installed.

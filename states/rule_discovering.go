@@ -33,6 +33,8 @@ func (t *turn) discover() verdict {
 		return move(FoundData, "adopting the running etcd")
 	case t.Disk.State == DiskMember && t.claimIsUnread() && t.Now.Sub(t.entered) < claimFence:
 		return wait("found the data of a member: reading the bootstrap claim before it starts")
+	case t.Disk.State == DiskMember && t.lacksVersion() && t.Now.Sub(t.entered) < claimFence:
+		return wait("found data without a version: asking the peers")
 	case t.Disk.State == DiskMember:
 		return move(FoundData, "found the data of a member: restarting it")
 	case t.Disk.State == DiskBroken && t.Disk.Joined:

@@ -212,7 +212,7 @@ func (c *Checker) versionsFit() error {
 		return nil
 	}
 	oldest, newest := cluster.Minors()
-	if oldest != newest && oldest.Next() != newest && !c.excuses(recordNamesOtherMinor, c.guessesMinor(oldest)) {
+	if oldest != newest && oldest.Next() != newest {
 		return fmt.Errorf("servers of etcd %s and %s run in one cluster", oldest, newest)
 	}
 	u := &c.upgrade
@@ -223,14 +223,6 @@ func (c *Checker) versionsFit() error {
 	u.cluster = cluster
 	u.version = now
 	return nil
-}
-
-// guessesMinor reports whether a server of this minor was started for want of a record, on data that
-// has no cluster version yet to reject it: that of a learner which has received nothing.
-func (c *Checker) guessesMinor(minor states.MinorVersion) bool {
-	return slices.ContainsFunc(c.world.Running(), func(n *world.Node) bool {
-		return n.Etcd.Running() && n.Etcd.Process().Inspect().Minor == minor && minor.Less(n.RanBefore) && !n.Etcd.Disk().Inspect().Joined
-	})
 }
 
 // isFirstVersion reports whether a new cluster can have this version before every member has answered (etcd's MinClusterVersion).
