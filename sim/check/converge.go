@@ -148,15 +148,16 @@ func isForcedMember(n *world.Node, cluster *etcdfake.Cluster) bool {
 // another one, although some have no readable data. One with an empty disk does not count itself.
 func (c *Checker) forcedAmongEmpty(cluster *etcdfake.Cluster) bool {
 	forced, outside, empty, damaged := false, 0, false, false
-	for _, n := range c.world.Running() {
+	present := slices.DeleteFunc(slices.Clone(c.world.Nodes), func(n *world.Node) bool { return n.Terminated || !n.On && !n.Hung })
+	for _, n := range present {
 		forced = forced || isForcedMember(n, cluster)
 		if !slices.ContainsFunc(cluster.Members(), func(m states.Member) bool { return m.Key() == n.ID }) {
 			outside++
 			empty = empty || n.Etcd.DiskState() != states.DiskMember
-			damaged = damaged || n.DataDamaged && !n.Etcd.IsForced()
+			damaged = damaged || n.Hung || n.DataDamaged && !n.Etcd.IsForced()
 		}
 	}
-	all := len(c.world.Running())
+	all := len(present)
 	return forced && (empty && outside-1 >= states.Quorum(all-1) || damaged && outside >= states.Quorum(all))
 }
 

@@ -43,18 +43,26 @@ func (c *Clock) now(w *World) func() time.Time {
 // clockedProcess reports the times of a server by the daemon's clock, as the supervisor does.
 type clockedProcess struct {
 	effects.Process
-	now  func() time.Time
-	real func() time.Time
+	now             func() time.Time
+	real            func() time.Time
+	started, exited stamp
 }
 
-func (c clockedProcess) Inspect() states.Process {
-	p := c.Process.Inspect()
-	if off := c.now().Sub(c.real()); off != 0 {
-		for _, t := range []*time.Time{&p.Started, &p.Exited} {
-			if !t.IsZero() {
-				*t = t.Add(off)
-			}
-		}
+// stamp is a moment in both clocks. It is converted once, because later drift does not change the past.
+type stamp struct{ real, own time.Time }
+
+func (c *clockedProcess) convert(s *stamp, t time.Time) time.Time {
+	if t.IsZero() {
+		return t
 	}
+	if !t.Equal(s.real) {
+		*s = stamp{t, t.Add(c.now().Sub(c.real()))}
+	}
+	return s.own
+}
+
+func (c *clockedProcess) Inspect() states.Process {
+	p := c.Process.Inspect()
+	p.Started, p.Exited = c.convert(&c.started, p.Started), c.convert(&c.exited, p.Exited)
 	return p
 }
