@@ -24,14 +24,14 @@ func (t *turn) origin() origin {
 	switch {
 	case d.State != DiskMember && d.State != DiskBroken:
 		return continues
+	case !t.forked.IsZero(): // whoever has put the data here: its server expels the others
+		return forked
 	// Data without a record was never used by this daemon, but by another supervisor, and proves
 	// nothing.
 	case t.Self.ID != "" && IsInstanceID(d.Name) && d.Name != t.Self.ID:
 		return ofAnother
 	case d.Swapped || t.mayHaveTwin():
 		return swapped
-	case !t.forked.IsZero():
-		return forked
 	case d.State == DiskMember && d.Cluster != 0 && (late || c.Record.replaces(d.Cluster)):
 		return replaced
 	case t.Ending.Terminating == Yes && t.isLastOfLostCluster():
