@@ -19,10 +19,11 @@ type Aside struct {
 
 // AsideData is one directory in set-aside/ or kept/.
 type AsideData struct {
-	Name    string
-	Kept    bool   // it is in kept/, so only an operator deletes it
-	Cluster uint64 // whose data it is; 0 if that cannot be read
-	Review  Review
+	Name     string
+	Kept     bool   // it is in kept/, so only an operator deletes it
+	Cluster  uint64 // whose data it is; 0 if that cannot be read
+	Replaced bool   // it was set aside because its cluster was replaced
+	Review   Review
 }
 
 // Review is what the comparison of kept data with the cluster has found.
@@ -35,10 +36,10 @@ type Review struct {
 // IsCopiedAs reports whether the copy has a name in [Aside.Archived].
 func (r *Review) IsCopiedAs(name string) bool { return strings.Contains(r.Copy, "/"+name+".") }
 
-// NeedsComparison reports whether the data is still to be compared with a cluster. Data of another
-// cluster gets into kept/ only by a plan that an operator has confirmed, or by a wrong volume.
+// NeedsComparison reports whether the data is still to be compared with a cluster. That of a replaced
+// cluster gets into kept/ only by a plan that an operator has confirmed, which has said what is lost.
 func (d *AsideData) NeedsComparison(cluster uint64) bool {
-	return !d.Kept || !d.Review.Done && !d.IsOfOther(cluster)
+	return !d.Kept || !d.Review.Done && !(d.Replaced && d.IsOfOther(cluster))
 }
 
 // IsOfOther reports whether the data is known to belong to another cluster.

@@ -52,3 +52,6 @@ type Disk struct {
 
 // OwnWrites is the reason for keeping data with writes that may exist nowhere else.
 const OwnWrites = "may have writes of its own"
+
+// ClusterReplaced is the reason for setting aside the data of a cluster that a restore has replaced.
+const ClusterReplaced = "its cluster was replaced"

@@ -98,7 +98,7 @@ func (o origin) label(t *turn) string {
 	case forked:
 		return OwnWrites
 	case replaced:
-		return "its cluster was replaced"
+		return ClusterReplaced
 	case ended:
 		return "its cluster has ended"
 	case continues:

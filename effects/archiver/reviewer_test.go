@@ -84,16 +84,18 @@ func TestReviewer_DeletesOnlyWithProof(t *testing.T) {
 		clusterErr, bucketErr   error
 		withArchive, andWithout string
 	}{
-		"redundant":                      {withArchive: "deleted: in the cluster", andWithout: "deleted: in the cluster"},
-		"redundant, forced":              {data: states.AsideData{Kept: true}, withArchive: "kept true, reported false", andWithout: "kept true, reported false"},
-		"has a write":                    {finding: missing, withArchive: copied, andWithout: reported},
-		"unreadable":                     {finding: unknown, withArchive: "copied to set-aside/old-i-a-0000000000000007.tar.zst; deleted: in the archive", andWithout: reported},
-		"unreadable, forced":             {data: states.AsideData{Kept: true}, finding: unknown, withArchive: copied, andWithout: reported},
-		"unreadable, of another cluster": {data: states.AsideData{Cluster: 8}, finding: unknown, withArchive: copied, andWithout: reported},
-		"unreadable, lists one member":   {finding: archive.Finding{Unknown: "damaged", Alone: true}, withArchive: copied, andWithout: reported},
-		"the cluster fails":              {clusterErr: failure, withArchive: untouched, andWithout: untouched},
-		"the bucket fails":               {finding: unknown, bucketErr: failure, withArchive: untouched, andWithout: reported},
-		"the bucket fails, with a write": {finding: missing, bucketErr: failure, withArchive: reported, andWithout: reported},
+		"redundant":                       {withArchive: "deleted: in the cluster", andWithout: "deleted: in the cluster"},
+		"redundant, forced":               {data: states.AsideData{Kept: true}, withArchive: "kept true, reported false", andWithout: "kept true, reported false"},
+		"has a write":                     {finding: missing, withArchive: copied, andWithout: reported},
+		"unreadable":                      {finding: unknown, withArchive: "copied to set-aside/old-i-a-0000000000000007.tar.zst; deleted: in the archive", andWithout: reported},
+		"unreadable, forced":              {data: states.AsideData{Kept: true}, finding: unknown, withArchive: copied, andWithout: reported},
+		"unreadable, of another cluster":  {data: states.AsideData{Cluster: 8}, finding: unknown, withArchive: copied, andWithout: reported},
+		"unreadable, lists one member":    {finding: archive.Finding{Unknown: "damaged", Alone: true}, withArchive: copied, andWithout: reported},
+		"wrong volume of another cluster": {data: states.AsideData{Kept: true, Cluster: 8}, finding: missing, withArchive: copied, andWithout: reported},
+		"of a cluster that was replaced":  {data: states.AsideData{Kept: true, Cluster: 8, Replaced: true}, finding: missing, withArchive: "kept true, reported false", andWithout: "kept true, reported false"},
+		"the cluster fails":               {clusterErr: failure, withArchive: untouched, andWithout: untouched},
+		"the bucket fails":                {finding: unknown, bucketErr: failure, withArchive: untouched, andWithout: reported},
+		"the bucket fails, with a write":  {finding: missing, bucketErr: failure, withArchive: reported, andWithout: reported},
 	} {
 		for archived, want := range map[bool]string{true: c.withArchive, false: c.andWithout} {
 			synctest.Test(t, func(t *testing.T) {

@@ -39,7 +39,7 @@ func (d *Dir) ListAside() (list []states.AsideData, err error) {
 			if !e.IsDir() {
 				continue // not the daemon's file
 			}
-			a := states.AsideData{Name: e.Name(), Kept: parent == keptName}
+			a := states.AsideData{Name: e.Name(), Kept: parent == keptName, Replaced: strings.Contains(e.Name(), slug(states.ClusterReplaced))}
 			_, a.Cluster = identityOf(EtcdDirIn(d.AsidePath(a)))
 			a.Review = readReview(d.AsidePath(a))
 			list = append(list, a)

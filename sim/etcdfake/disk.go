@@ -83,7 +83,7 @@ func (v diskView) Space() (free, size uint64) {
 	return diskSize - uint64(databaseSize(entries)), diskSize
 }
 
-func (v diskView) SetAside(_ string, keep bool) error {
+func (v diskView) SetAside(why string, keep bool) error {
 	v.world.Advance()
 	switch {
 	case v.DiskError != nil:
@@ -93,6 +93,7 @@ func (v diskView) SetAside(_ string, keep bool) error {
 	case v.disk.state != states.DiskEmpty:
 		v.asides++
 		v.disk.asideAs = states.AsideData{Name: fmt.Sprintf("data-%03d", v.asides), Kept: keep}
+		v.disk.asideAs.Replaced = why == states.ClusterReplaced
 		if v.disk.state == states.DiskMember {
 			v.disk.asideAs.Cluster = v.disk.cluster.id
 		}
