@@ -24,6 +24,7 @@ type Checker struct {
 	seen      int                 // incidents of the fake etcd that were checked
 	incidents []etcdfake.Incident // those since the last event
 	serving   map[uint64]bool     // the clusters that have ever served
+	unclosed  int                 // how often a daemon has tried to replace a claim that was never closed
 	disowned  map[uint64]bool     // the clusters that a daemon has named as replaced in the claim
 	outvoted  map[uint64]bool     // the members whose data has differed from a majority's
 	upgrade   upgrade

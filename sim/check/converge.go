@@ -34,13 +34,14 @@ type past struct {
 	mutations int
 	changes   int
 	clusters  int
+	unclosed  int
 	members   *states.Member
 }
 
 func (q *Quiet) ask(of func(*Check) func(*Quiet) error) { ask(q.check, q, of) }
 
 func (q *Quiet) remember() {
-	q.before = past{mutations: q.check.mutations, changes: q.check.changes, clusters: len(q.check.serving)}
+	q.before = past{mutations: q.check.mutations, changes: q.check.changes, clusters: len(q.check.serving), unclosed: q.check.unclosed}
 	if q.lost != nil {
 		q.before.members = &q.lost.Members()[0]
 	}
@@ -205,7 +206,8 @@ func leavesLossAlone(q *Quiet) error {
 		return nil
 	}
 	remains := func(n *world.Node) bool { id, _ := n.Etcd.MemberID(); return id == q.lost.ID() && !n.Terminated }
-	replaceable := q.world.Plan.Loss != states.HaltOnTotalLoss && !slices.ContainsFunc(q.world.Nodes, remains)
+	halts := q.world.Plan.Loss == states.HaltOnTotalLoss && q.check.unclosed == q.before.unclosed // no daemon can know that the cluster of an open claim has served
+	replaceable := !halts && !slices.ContainsFunc(q.world.Nodes, remains)
 	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) {
 		return err
 	}
