@@ -66,3 +66,10 @@ func (c *clockedProcess) Inspect() states.Process {
 	p.Started, p.Exited = c.convert(&c.started, p.Started), c.convert(&c.exited, p.Exited)
 	return p
 }
+
+// Start notes the time at once, as the supervisor does: the daemon may be paused before it looks.
+func (c *clockedProcess) Start(s states.StartEtcd) error {
+	err := c.Process.Start(s)
+	c.Inspect()
+	return err
+}
