@@ -176,6 +176,7 @@ type quorumProbe struct {
 	answered bool      // it has answered one
 	since    time.Time // since when it does not answer; zero while it does
 	failed   bool      // it counts as failed
+	surveyed time.Time // when the remaining members were last asked, while there was no quorum
 }
 
 const (
@@ -206,8 +207,8 @@ func (q *clusterQuery) probeServer(ctx context.Context) error {
 // readMembers reads the member list through quorum. If that fails, the last list stays, and the quorum counts as lost.
 func (q *clusterQuery) readMembers(ctx context.Context, endpoints []string) error {
 	c := &q.cluster
-	if !c.Lost.IsZero() {
-		c.Remaining = q.askRemaining(ctx)
+	if !c.Lost.IsZero() && (len(c.Remaining) == 0 || q.at.Sub(q.probe.surveyed) >= remainingInterval) {
+		c.Remaining, q.probe.surveyed = q.askRemaining(ctx), q.at
 	}
 	list, err := q.Etcd.Members(ctx, endpoints)
 	if err != nil {
@@ -228,6 +229,10 @@ func (q *clusterQuery) readMembers(ctx context.Context, endpoints []string) erro
 	c.Members = list.Members
 	return nil
 }
+
+// remainingInterval is the time between two requests to each remaining member. Old lists can name many, and
+// without a quorum their data does not change.
+const remainingInterval = time.Second
 
 // askRemaining asks all members that any server lists how much they have applied, while no quorum answers: their disks may be all that is left.
 // A server that was started without a quorum does not answer.
