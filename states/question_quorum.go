@@ -73,7 +73,19 @@ func (t *turn) hasQuorumCountingSelf() bool {
 // terminated. The list of voters can be outdated, so the answer is no while the local server has a leader.
 func (t *turn) quorumTerminated() bool {
 	voters := votersIn(t.Cluster.Remaining)
-	return len(voters) > 0 && !t.Local().hasLeader() && !t.Group.mayReachQuorum(voters)
+	return len(voters) > 0 && !t.Local().hasLeader() && !t.Group.mayReachQuorum(voters) && !t.hasSuccessors()
+}
+
+// hasSuccessors reports whether the cluster has gone on without this member, although it may be out of
+// reach, as after a new key: the claim lacks it, and has a running quorum with a voter that joined later.
+func (t *turn) hasSuccessors() bool {
+	r, recorded := &t.Claim.Record, t.recordedVoters()
+	runs := func(v Voter) bool { in, _ := t.Group.Instance(v.Instance); return in.State == InstanceRunning }
+	isLater := func(v Voter) bool {
+		return runs(v) && !slices.ContainsFunc(recorded, func(known Voter) bool { return known.Instance == v.Instance })
+	}
+	lacks := t.Claim.Exists == Yes && r.ClusterID == t.Disk.Cluster && !r.Has(t.Self.ID)
+	return lacks && r.voters().IsQuorum(runs) && slices.ContainsFunc(r.voters(), isLater)
 }
 
 // claimFailed reports whether this instance is listed in a claim that cannot form a cluster any
