@@ -1,6 +1,8 @@
 package etcdfake
 
 import (
+	"time"
+
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -25,9 +27,12 @@ func (w *World) Exchange(address, value string) (previous string, err error) {
 		previous = c.history.value(LedgerKey, c.history.Last())
 	}
 	c.write(append(c.clientWrite(), put(LedgerKey, value, 0))...)
-	c.acked = c.index
+	c.acked, c.lastWrite = c.index, w.Now()
 	return previous, nil
 }
+
+// LastWrite is when [World.Exchange] last wrote to this history.
+func (c *Cluster) LastWrite() time.Time { return c.lastWrite }
 
 // ClusterAt returns the cluster ID in the responses of the server at an address.
 func (w *World) ClusterAt(address string) uint64 {

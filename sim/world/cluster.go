@@ -10,7 +10,8 @@ import (
 
 // Served is the newest cluster that has ever served; nil if none has. If its data is gone and an older
 // one serves again, it is that one. If somebody has forced one of its members to be a cluster of its
-// own, and the others have no majority of the data any more, it is that one.
+// own, and the others have no majority of the data any more, it is that one. If no history has data
+// left, it is the one that clients wrote to last.
 func (w *World) Served() *etcdfake.Cluster {
 	var last *etcdfake.Cluster
 	for _, c := range slices.Backward(w.Etcd.Clusters()) {
@@ -30,7 +31,10 @@ func (w *World) Served() *etcdfake.Cluster {
 			return c
 		}
 	}
-	return cmp.Or(last.Forced(), w.forcedOnDisk(last), last)
+	if c := cmp.Or(last.Forced(), w.forcedOnDisk(last)); c != nil || w.holds(last) {
+		return cmp.Or(c, last)
+	}
+	return slices.MaxFunc(last.Forks(), func(a, b *etcdfake.Cluster) int { return a.LastWrite().Compare(b.LastWrite()) })
 }
 
 // forcedOnDisk returns the newest forced history whose forced member still has its data, although it
