@@ -105,7 +105,23 @@ func (t *turn) mayRegroup(voters VoterSet) bool {
 // isOutvoted reports whether this member can be a quorum of no set of voters that it knows of. Each
 // can lack a voter: the record can be lost, the claim old, and Auto Scaling can omit an instance.
 func (t *turn) isOutvoted() bool {
-	return t.Group.Known == Yes && !slices.ContainsFunc([]VoterSet{t.recordedVoters(), t.claimedVoters(), t.groupVoters()}, t.mayRegroup)
+	return t.Group.Known == Yes && !slices.ContainsFunc(append(t.votersElsewhere(), t.recordedVoters(), t.claimedVoters()), t.mayRegroup)
+}
+
+// votersElsewhere returns the voters that the servers outside the member list have shown: raft elects
+// a leader only among those. The group stands for a list that is unknown.
+func (t *turn) votersElsewhere() (sets []VoterSet) {
+	group, unknown := t.groupVoters(), t.Disk.KnownVoters == ""
+	for _, v := range group {
+		if t.isElsewhere(v) {
+			list := t.lastList(v.Instance)
+			sets, unknown = append(sets, votersIn(list)), unknown || list == nil
+		}
+	}
+	if unknown {
+		sets = append(sets, group)
+	}
+	return sets
 }
 
 // mayBeElsewhere reports whether a quorum of these voters may be outside the member list.
