@@ -127,7 +127,7 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	switch {
 	case left == 0 && alive == 0 && w.Plan.Loss == states.NewOnTotalLoss:
 		return nil, "" // the daemons must form a new cluster
-	case left == 0 && alive == 0 && w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable():
+	case left == 0 && alive == 0 && w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()):
 		return nil, "" // or restore this one
 	case left > 0 && left == alive && w.Plan.Recover > 0:
 		return nil, "" // or continue with what is left
