@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
@@ -97,6 +98,10 @@ func (c *Checker) causedByFaults(i etcdfake.Incident) bool {
 	cluster := c.world.Etcd.Cluster(i.Cluster)
 	if cluster == nil {
 		return false
+	}
+	listed := slices.ContainsFunc(cluster.Members(), func(m states.Member) bool { return m.ID == i.Member })
+	if n := c.world.Node(i.Instance); c.excuses(wipedWasRemoved, i.Trouble == etcdfake.WipedMember && !listed && n.DiskLost && c.instance(n).forms) {
+		return true
 	}
 	voters, kept := 0, 0
 	for _, m := range cluster.Members() {
