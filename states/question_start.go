@@ -47,7 +47,7 @@ func (t *turn) nextServer() MinorVersion {
 // oldestServer returns the oldest installed minor that can read the data and is not newer than the
 // wanted one. A server that is too old need not reject the data: 3.0 panics on data of 3.7.
 func (t *turn) oldestServer() MinorVersion {
-	least := cmp.Or(t.Disk.Version, t.versionOfPeers())
+	least := cmp.Or(t.Disk.Version, t.versionOfPeers(), t.Process.Minor) // the last one may have been adopted
 	for _, minor := range t.Servers {
 		if !minor.Less(least) && minor.Less(t.Wanted) {
 			return minor
@@ -60,8 +60,12 @@ func (t *turn) oldestServer() MinorVersion {
 // learner that has received nothing rejects no server, and 3.7 ends for good on what 3.5 publishes.
 func (t *turn) versionOfPeers() MinorVersion {
 	for _, p := range t.runningClusters() {
-		if p.ClusterID == t.Disk.Cluster {
-			return p.ClusterVersion
+		switch version := p.ClusterVersion; {
+		case p.ClusterID != t.Disk.Cluster:
+		case slices.Contains(placeholderVersions, version) && !t.isInstalled(version): // a member has never started, so nothing was upgraded
+			return cmp.Or(t.Claim.Record.Minor, t.Wanted)
+		default:
+			return version
 		}
 	}
 	return MinorVersion{}
