@@ -205,7 +205,10 @@ func leavesLossAlone(q *Quiet) error {
 	if q.lost == nil || q.lost.HasQuorum() { // then a server was only slow to come back
 		return nil
 	}
-	remains := func(n *world.Node) bool { id, _ := n.Etcd.MemberID(); return id == q.lost.ID() && !n.Terminated }
+	remains := func(n *world.Node) bool {
+		id, _ := n.Etcd.MemberID()
+		return id == q.lost.ID() && !n.Terminated && voterOf(n, q.lost) != nil
+	}
 	halts := q.world.Plan.Loss == states.HaltOnTotalLoss && q.check.unclosed == q.before.unclosed // no daemon can know that the cluster of an open claim has served
 	replaceable := !halts && !slices.ContainsFunc(q.world.Nodes, remains)
 	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) {
