@@ -100,7 +100,7 @@ func (c *Checker) causedByFaults(i etcdfake.Incident) bool {
 		return false
 	}
 	listed := slices.ContainsFunc(cluster.Members(), func(m states.Member) bool { return m.ID == i.Member })
-	if n := c.world.Node(i.Instance); c.excuses(wipedWasRemoved, i.Trouble == etcdfake.WipedMember && !listed && c.instance(n).forms) {
+	if c.excuses(wipedWasRemoved, i.Trouble == etcdfake.WipedMember && !listed) {
 		return true
 	}
 	voters, kept := 0, 0

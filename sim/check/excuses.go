@@ -20,7 +20,7 @@ var (
 	droppedByForce         = newExcuse("S1", "the old data is on a minority that an operator has dropped by forcing another member")
 	neverServed            = newExcuse("S2", "the cluster has never served, so it has no write to lose")
 	majorityDestroyed      = newExcuse("S2", "faults have destroyed the data of a majority of the voters")
-	wipedWasRemoved        = newExcuse("S2", "an open claim has named a member that lost its disk, and that the cluster had removed, so its ID has no vote")
+	wipedWasRemoved        = newExcuse("S2", "the cluster had removed the member, so its ID has no vote: an open claim, or a peer that lags, has given it to the new server")
 	recordNamesOtherMinor  = newExcuse("S3", "a fault has damaged the record of the minor version, or replaced the data")
 	removedWithLock        = newExcuse("S3", "the member was removed, which the leader does before it releases that member's upgrade lock")
 	secondDaemon           = newExcuse("S3, C2, C6, C8, C9, L5", "a second daemon runs on the instance, which the lock on the data directory prevents")

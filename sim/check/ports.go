@@ -35,7 +35,6 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 		if n.Etcd.Process().Inspect().Reason != states.ExitStopped {
 			d.count(callStart, nil)
 		}
-		d.seen.forms = s.State == states.ClusterNew
 		err := p.Process.Start(s)
 		if n.RanBefore == s.Minor && n.Etcd.Running() { // else it has failed before it opened the data
 			n.RanBefore = states.MinorVersion{}
