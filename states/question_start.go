@@ -46,8 +46,13 @@ func (t *turn) nextServer() MinorVersion {
 
 // oldestServer returns the oldest installed minor that can read the data and is not newer than the
 // wanted one. A server that is too old need not reject the data: 3.0 panics on data of 3.7.
+// Data that shows no version is that of 2.3, or has received nothing. Then a server that is too old does
+// the harm, because 3.7 ends for good on what 3.5 publishes.
 func (t *turn) oldestServer() MinorVersion {
-	least := cmp.Or(t.Disk.Version, t.versionOfPeers(), t.Process.Minor) // the last one may have been adopted
+	least := cmp.Or(t.shownVersion(), t.Process.Minor) // the last server may have been adopted
+	if !least.Known() && t.Disk.Snapshot == 0 && !slices.ContainsFunc(placeholderVersions, t.isInstalled) {
+		return cmp.Or(t.Claim.Record.Minor, t.Wanted)
+	}
 	for _, minor := range t.Servers {
 		if !minor.Less(least) && minor.Less(t.Wanted) {
 			return minor
@@ -56,25 +61,22 @@ func (t *turn) oldestServer() MinorVersion {
 	return t.Wanted
 }
 
-// versionOfPeers returns the version of the cluster of this data, if a peer has told it. The data of a
-// learner that has received nothing rejects no server, and 3.7 ends for good on what 3.5 publishes.
-func (t *turn) versionOfPeers() MinorVersion {
+// shownVersion returns the version of the cluster of this data, as a peer or the data itself shows it.
+func (t *turn) shownVersion() MinorVersion {
+	version := t.Disk.Version
 	for _, p := range t.runningClusters() {
-		switch version := p.ClusterVersion; {
-		case p.ClusterID != t.Disk.Cluster:
-		case slices.Contains(placeholderVersions, version) && !t.isInstalled(version): // a member has never started, so nothing was upgraded
-			return cmp.Or(t.Claim.Record.Minor, t.Wanted)
-		default:
-			return version
+		if p.ClusterID == t.Disk.Cluster && version.Less(p.ClusterVersion) {
+			version = p.ClusterVersion
 		}
 	}
-	return MinorVersion{}
+	if slices.Contains(placeholderVersions, version) && !t.isInstalled(version) {
+		return MinorVersion{}
+	}
+	return version
 }
 
 // lacksVersion reports whether nothing says which server to start: no record, no data and no peer.
-func (t *turn) lacksVersion() bool {
-	return !cmp.Or(t.Disk.Minor, t.Disk.Version, t.versionOfPeers()).Known()
-}
+func (t *turn) lacksVersion() bool { return !cmp.Or(t.Disk.Minor, t.shownVersion()).Known() }
 
 // isInstalled reports whether the server of a minor is installed.
 func (t *turn) isInstalled(minor MinorVersion) bool { return slices.Contains(t.Servers, minor) }

@@ -187,7 +187,11 @@ type versionSet struct {
 
 // clusterVersion is the cluster version as far as the server knows it.
 func (p *process) clusterVersion() states.MinorVersion {
-	c, i := p.disk.cluster, p.applied()
+	return p.disk.cluster.versionAfter(p.applied())
+}
+
+// versionAfter returns the cluster version after so many entries of the log.
+func (c *Cluster) versionAfter(i uint64) states.MinorVersion {
 	if i >= c.versionIndex {
 		return c.version
 	}

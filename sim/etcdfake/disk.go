@@ -55,6 +55,9 @@ func (v diskView) Inspect() states.Disk {
 	if d.state == states.DiskMember {
 		s.Cluster, s.Member, s.Swapped, s.Voters = d.cluster.id, d.member, d.swapped(), d.voters
 		s.KnownVoters = d.known
+		if !d.minor.Known() && v.proc == nil && d.damage == intact && !d.ran.MinorOf().Less(minor30) { // a server locks its database
+			s.Version = d.cluster.versionAfter(d.written())
+		}
 		if d.recorded == 0 {
 			s.MarkedBy = d.markedBy
 		}
