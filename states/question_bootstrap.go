@@ -39,6 +39,9 @@ func (t *turn) bootstrapDue() (string, bool) {
 		return t.afterTotalLoss()
 	case t.Claim.Record.State == ClaimPending:
 		return "waiting for the instances of the bootstrap claim to form the cluster", false
+	case t.hasLostMembers() && t.Now.Sub(t.entered) > reportAfter: // an operator may have to terminate the instance that this names
+		why, _ := t.groupComplete()
+		return "the cluster of the claim has lost all its instances: " + why, false
 	default:
 		return "the cluster of the claim is unreachable: waiting, because its members may still have their data", false
 	}
@@ -86,12 +89,21 @@ func (t *turn) countUp() (up int) {
 	return up
 }
 
-// totalLoss reports whether every instance of the claim is provably terminated, or is this one and
-// has lost its data, and the complete group runs no cluster. Without a claim nothing is proven.
+// totalLoss reports whether the claim has lost its members, and the complete group runs no cluster.
+func (t *turn) totalLoss() bool {
+	if !t.hasLostMembers() {
+		return false
+	}
+	_, whole := t.groupComplete()
+	return whole
+}
+
+// hasLostMembers reports whether every instance of the claim is provably terminated, or is this one and
+// has lost its data. Without a claim nothing is proven.
 //
 // A restore does not wait for a minority that the group has marked unhealthy: the group terminates
 // it only after the restore. If such an instance continues after all, its data is kept.
-func (t *turn) totalLoss() bool {
+func (t *turn) hasLostMembers() bool {
 	if len(t.Claim.Record.Members) == 0 {
 		return false
 	}
@@ -103,8 +115,7 @@ func (t *turn) totalLoss() bool {
 			return false
 		}
 	}
-	_, whole := t.groupComplete()
-	return whole
+	return true
 }
 
 const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated or has failed: "

@@ -124,6 +124,9 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 			left++
 		}
 	}
+	if slices.ContainsFunc(w.Nodes, c.hangsUnnoticed) { // it may be a member, for all that daemons know
+		alive++
+	}
 	switch {
 	case left == 0 && alive == 0 && w.Plan.Loss == states.NewOnTotalLoss:
 		return nil, "" // the daemons must form a new cluster
@@ -139,6 +142,15 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 		return emptyOrDown, "a member was forced, and instances without readable data look like a majority that is down"
 	}
 	return nil, ""
+}
+
+// hangsUnnoticed reports whether an instance hangs, and its group takes it for healthy.
+func (c *Checker) hangsUnnoticed(n *world.Node) bool {
+	if !n.Hung || n.Terminated {
+		return false
+	}
+	in, _ := c.world.Cloud.Instance(n.ID)
+	return in.Health == "Healthy"
 }
 
 func isForcedMember(n *world.Node, cluster *etcdfake.Cluster) bool {
