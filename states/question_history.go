@@ -160,7 +160,8 @@ func (t *turn) runsListed() bool {
 func (t *turn) hasLostVoters() bool {
 	recorded := t.recordedVoters()
 	if len(recorded) == 0 && len(t.Cluster.Members) == 1 && t.claimIsUnread() {
-		return t.Group.Known != Yes || t.mayBeElsewhere(t.groupVoters()) // any instance may have been a voter
+		// Any instance may have been a voter, and an answer of Auto Scaling can lack one.
+		return t.Group.Known != Yes || t.Group.Desired > 1 || t.mayBeElsewhere(t.groupVoters())
 	}
 	return !t.Cluster.continuesVoters(recorded) && (t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()) || t.hasRivalSince(time.Time{}))
 }
