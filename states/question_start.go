@@ -51,7 +51,9 @@ func (t *turn) nextServer() MinorVersion {
 func (t *turn) oldestServer() MinorVersion {
 	least := cmp.Or(t.shownVersion(), t.Process.Minor) // the last server may have been adopted
 	if !least.Known() && t.Disk.Snapshot == 0 && !slices.ContainsFunc(placeholderVersions, t.isInstalled) {
-		return cmp.Or(t.Claim.Record.Minor, t.Wanted)
+		if first := cmp.Or(t.Claim.Record.Minor, t.Wanted); t.isInstalled(first) {
+			return first
+		}
 	}
 	for _, minor := range t.Servers {
 		if !minor.Less(least) && minor.Less(t.Wanted) {
