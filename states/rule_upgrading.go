@@ -12,7 +12,8 @@ import (
 // restarted in the middle continues where the previous one stopped.
 func (t *turn) upgrade() verdict {
 	v := t.upgradeStep()
-	v.commands = append(t.recordVoters(), v.commands...)                   // members can leave meanwhile
+	v.commands = append(t.recordVoters(), v.commands...) // members can leave meanwhile
+
 	if t.removed() == Yes && !slices.ContainsFunc(v.commands, isRelease) { // its data may have to wait for joins, which wait for the lock
 		v.commands = append(v.commands, t.releaseUpgradeLock("the member list lacks its owner")...)
 	}

@@ -63,7 +63,7 @@ type daemon struct {
 	answers answers
 	calls   calls
 	join    joinLock
-	started time.Duration
+	started time.Duration // when this daemon was started
 	reached time.Duration // when its own server last answered a request for its status
 }
 

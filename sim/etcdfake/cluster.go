@@ -65,7 +65,7 @@ type Cluster struct {
 	raises    time.Time // when the leader will set the cluster version, if it can
 	compares  time.Time // when the leader will compare the data of its members, if one differs
 	served    time.Time // when it could first be written to
-	lastWrite time.Time
+	lastWrite time.Time // of a client that keeps the ledger
 	lostIndex uint64
 }
 
