@@ -232,6 +232,8 @@ func (d *goldenCase) members(rest string) error {
 			_, _, c.Leader = parseInstance(head[i+1])
 		case "by":
 			_, _, c.By = parseInstance(head[i+1])
+		case "checked": // never
+			c.Asked = time.Time{}
 		}
 	}
 	return err

@@ -146,7 +146,7 @@ func (t *turn) isUnforced() bool {
 	recorded := t.recordedVoters()
 	alone := len(recorded) == 1 && recorded.Has(t.Disk.Member)
 	own := t.Cluster.By == 0 || t.Cluster.By == t.Disk.Member // the others list a forced member as before
-	return alone || own && t.runsListed() && t.Cluster.Asked.After(t.Process.Started) && t.Cluster.continuesVoters(recorded)
+	return alone || own && t.runsListed() && t.Cluster.At.After(t.Process.Started) && t.Cluster.continuesVoters(recorded)
 }
 
 // runsListed reports whether this instance's server runs, and the member list has it.
