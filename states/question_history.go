@@ -167,7 +167,8 @@ func (t *turn) hasLostVoters() bool {
 }
 
 // mayContinueElsewhere reports whether these voters, or their successors, may be a quorum outside the
-// member list. If any of them is outside, it may have partners that an old list lacks.
+// member list. If any of them is outside, it may have partners that an old list lacks. One that the group
+// has marked unhealthy does not count for that: it is terminated only after its replacement has joined.
 func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 	if t.mayBeElsewhere(voters) {
 		return true
@@ -176,7 +177,8 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 	if t.Disk.State == DiskEmpty { // it may be new, and then no quorum needs it
 		group = slices.DeleteFunc(group, func(v Voter) bool { return v.Instance == t.Self.ID })
 	}
-	return slices.ContainsFunc(voters, t.isElsewhere) && (t.Group.Known != Yes || t.mayBeElsewhere(group))
+	outside := func(v Voter) bool { in, _ := t.Group.Instance(v.Instance); return !in.Unhealthy && t.isElsewhere(v) }
+	return slices.ContainsFunc(voters, outside) && (t.Group.Known != Yes || t.mayBeElsewhere(group))
 }
 
 // rivalAge is how long the answer of a peer proves that it has its data: longer than two pauses
