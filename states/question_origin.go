@@ -14,7 +14,7 @@ const (
 	swapped                 // somebody has restored or copied it under the record of this instance
 	forked                  // its server was made a cluster of its own or has joined one, while the others are still the cluster
 	replaced                // its cluster was replaced by a restore
-	ended                   // its instance is terminating, and all other members are terminated
+	ended                   // its instance is terminating, and all other members are terminating or terminated
 )
 
 func (t *turn) origin() origin {
@@ -63,7 +63,8 @@ func (t *turn) isLastOfLostCluster() bool {
 		return false
 	}
 	return !slices.ContainsFunc(append(r.voters(), votersIn(t.Cluster.Remaining)...), func(v Voter) bool {
-		return v.Instance != t.Self.ID && g.Terminated(v.Instance) != Yes
+		in, _ := g.Instance(v.Instance) // two that are being terminated would wait for each other
+		return v.Instance != t.Self.ID && !in.Leaving && g.Terminated(v.Instance) != Yes
 	})
 }
 
