@@ -36,8 +36,8 @@ type Review struct {
 // IsCopiedAs reports whether the copy has a name in [Aside.Archived].
 func (r *Review) IsCopiedAs(name string) bool { return strings.Contains(r.Copy, "/"+name+".") }
 
-// NeedsComparison reports whether the data is still to be compared with a cluster. That of a replaced
-// cluster gets into kept/ only by a plan that an operator has confirmed, which has said what is lost.
+// NeedsComparison reports whether the data is still to be compared with a cluster. A replaced cluster's
+// data is exempt: it gets into kept/ only after an operator has confirmed a plan that names the loss.
 func (d *AsideData) NeedsComparison(cluster uint64) bool {
 	return !d.Kept || !d.Review.Done && !(d.Replaced && d.IsOfOther(cluster))
 }

@@ -24,7 +24,7 @@ func (t *turn) origin() origin {
 	switch {
 	case d.State != DiskMember && d.State != DiskBroken:
 		return continues
-	case !t.forked.IsZero(): // whoever has put the data here: its server expels the others
+	case !t.forked.IsZero(): // first, because a forced server makes the others exit, whatever data it runs on
 		return forked
 	// Data without a record was never used by this daemon, but by another supervisor, and proves
 	// nothing.

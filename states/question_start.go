@@ -46,8 +46,8 @@ func (t *turn) nextServer() MinorVersion {
 
 // oldestServer returns the oldest installed minor that can read the data and is not newer than the
 // wanted one. A server that is too old need not reject the data: 3.0 panics on data of 3.7.
-// Data that shows no version is that of 2.3, or has received nothing. Then a server that is too old does
-// the harm, because 3.7 ends for good on what 3.5 publishes.
+// Data without a version comes from 2.3, or has received nothing yet. The latter gets the claim's or the
+// wanted minor, because a 3.7 leader crashes at every start once a 3.5 member has written to its log.
 func (t *turn) oldestServer() MinorVersion {
 	least := cmp.Or(t.shownVersion(), t.Process.Minor) // the last server may have been adopted
 	if !least.Known() && t.Disk.Snapshot == 0 && !slices.ContainsFunc(placeholderVersions, t.isInstalled) {
