@@ -27,6 +27,7 @@ var duties = []duty{
 	{(*turn).verifyArchive, serving},
 	{do: (*turn).readClaim},
 	{(*turn).recoverCluster, []State{Running, Upgrading}},
+	{(*turn).listSelfInClaim, []State{Running, Upgrading}},
 	{(*turn).updateIngress, beforeLeaving},
 	{(*turn).reviewData, []State{Running, LeadingHousekeeping, Leaving}},
 	{(*turn).noteEarlierData, []State{LeadingHousekeeping}},

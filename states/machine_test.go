@@ -84,7 +84,7 @@ func TestRandomLosses(t *testing.T) {
 			if err != nil {
 				t.Fatalf("seed %d, turn %d, in %s (%s): %v\n%+v", seed, turn, d.To, d.Why, err, o)
 			}
-			if contains[UpdateClaim](d) {
+			if slices.ContainsFunc(d.Commands, func(c Command) bool { u, _ := c.(UpdateClaim); return u.New.Restore.Kept }) {
 				replaced++
 			}
 		}

@@ -68,6 +68,8 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case CreateClaim, UpdateClaim:
 		if c, update := c.(UpdateClaim); update && c.New.Restore.Kept {
 			return refusedRecovery(o, s, c)
+		} else if update && (s == Running || s == Upgrading) {
+			return refusedListing(o, c)
 		}
 		return refusedClaim(o, s, c)
 	case HoldJoinLock:
@@ -231,6 +233,24 @@ func refusedStart(o *Observation, c StartEtcd) string {
 		names[m.ID] = true
 	}
 	return ""
+}
+
+// refusedListing permits a member that does not lead only to add itself to the claim of its cluster.
+func refusedListing(o *Observation, c UpdateClaim) string {
+	others := slices.DeleteFunc(slices.Clone(c.New.Members), func(m ClaimMember) bool { return m.ID == o.Self.ID })
+	runs := func(m ClaimMember) bool {
+		in, _ := o.Group.Instance(m.ID)
+		return !in.Unhealthy && o.Group.Terminated(m.ID) != Yes
+	}
+	switch {
+	case o.Claim.Exists != Yes || !o.Claim.Record.Equal(&c.Old):
+		return "Old is not the existing claim"
+	case c.New.State != ClaimFormed || c.New.ClusterID != o.Disk.Cluster || !c.Old.isOf(o.Disk.Cluster, testConfig.PeerPort):
+		return "the claim is that of another cluster"
+	case !c.New.Has(o.Self.ID) || !slices.Equal(others, c.Old.Members) || c.New.Token != c.Old.Token || !slices.Equal(c.New.Replaced, c.Old.Replaced):
+		return "more is changed than that this member is listed"
+	}
+	return unless(o.Disk.Joined && !slices.ContainsFunc(others, runs), "no voter, or a listed instance may lead")
 }
 
 // refusedRecovery permits to replace a cluster that has no quorum only if that cannot return, and no other instance can have later changes.

@@ -1,5 +1,7 @@
 package states
 
+import "slices"
+
 // readClaim lets the members of a replaced cluster learn that from the claim. Its leader reads the
 // claim at all times, and stops first. The others read it while they have no leader, or their server
 // keeps ending.
@@ -11,4 +13,24 @@ func (t *turn) readClaim(v *verdict) {
 	case t.Local().Leader == 0:
 		atMost(&v.needs.Zone, slow)
 	}
+}
+
+// listSelfInClaim adds a voter without a leader to a claim that has lost all its members. A leader
+// lists a voter only after the promotion, and can be terminated before that. New instances would then
+// conclude a total loss as soon as the server of this voter is down.
+func (t *turn) listSelfInClaim(v *verdict) {
+	old := &t.Claim.Record
+	leaderless := t.Disk.State == DiskMember && t.Disk.Joined && t.Cluster.Known == No && !t.Local().hasLeader()
+	if !leaderless || t.Self.Address == "" || t.Claim.Exists != Yes || old.Has(t.Self.ID) || !t.hasLostMembers() {
+		return
+	}
+	recovers := slices.ContainsFunc(v.commands, func(c Command) bool { _, is := c.(UpdateClaim); return is })
+	if recovers || t.Disk.Cluster == 0 || !old.isOf(t.Disk.Cluster, t.PeerPort) {
+		return
+	}
+	want := *old
+	want.State, want.ClusterID, want.Minor, want.Restore.Kept = ClaimFormed, t.Disk.Cluster, MinorVersion{}, false
+	want.Members = append(slices.Clone(old.Members), ClaimMember{t.Self.ID, t.Self.Address})
+	sortByID(want.Members)
+	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
 }
