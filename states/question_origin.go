@@ -83,7 +83,7 @@ func (o origin) describe(t *turn) string {
 	case replaced:
 		return "the cluster of this data was replaced"
 	case ended:
-		return "this instance is being terminated, and the other members are terminated already"
+		return "this instance is being terminated, and all other members are terminating or terminated"
 	case continues:
 	}
 	return ""

@@ -186,13 +186,15 @@ func ending(n *world.Node) bool {
 	return n.MayEndUntil > n.World.Now || !ok || in.State != awsfake.Running || strings.HasPrefix(in.Lifecycle, "Terminat")
 }
 
-// memberOf finds a member in any cluster, by its ID.
+// memberOf finds a member in any history of any cluster, by its ID.
 func (c *Checker) memberOf(id uint64) (*etcdfake.Cluster, *states.Member) {
 	for _, cluster := range c.world.Etcd.Clusters() {
-		members := cluster.Members()
-		for i := range members {
-			if members[i].ID == id {
-				return cluster, &members[i]
+		for _, history := range cluster.Forks() {
+			members := history.Members()
+			for i := range members {
+				if members[i].ID == id {
+					return history, &members[i]
+				}
 			}
 		}
 	}

@@ -124,16 +124,14 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 			left++
 		}
 	}
-	if slices.ContainsFunc(w.Nodes, c.hangsUnnoticed) { // it may be a member, for all that daemons know
-		alive++
-	}
+	// The daemons must form a new cluster, restore this one, or continue with what is left.
+	renews := w.Plan.Loss == states.NewOnTotalLoss || w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID())
+	replaces := left == alive && (left == 0 && renews || left > 0 && w.Plan.Recover > 0)
 	switch {
-	case left == 0 && alive == 0 && w.Plan.Loss == states.NewOnTotalLoss:
-		return nil, "" // the daemons must form a new cluster
-	case left == 0 && alive == 0 && w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()):
-		return nil, "" // or restore this one
-	case left > 0 && left == alive && w.Plan.Recover > 0:
-		return nil, "" // or continue with what is left
+	case replaces && !slices.ContainsFunc(w.Nodes, c.hangsUnnoticed):
+		return nil, ""
+	case replaces && left < states.Quorum(voters):
+		return hungMayBeMember, "the quorum is lost, and an instance hangs that its group takes for healthy"
 	case left < states.Quorum(voters):
 		return majorityOfDataLost, fmt.Sprintf("faults left the data of %d of %d voters", left, voters)
 	case cluster.Undecided():

@@ -42,6 +42,7 @@ var (
 	removedJustNow         = newExcuse("C11", "the healthy member was removed less than 30 s before the daemon completed its launch")
 	noTimeToArchive        = newExcuse("C11", "the daemon was asked to stop, or has tried to archive for five minutes")
 	majorityOfDataLost     = newExcuse("L1", "faults have left less than a majority of the data")
+	hungMayBeMember        = newExcuse("L1", "the quorum is lost, and an instance that may have newer data hangs while its group takes it for healthy")
 	noMajorityAgrees       = newExcuse("L1", "faults have left members with different data, and no majority")
 	emptyOrDown            = newExcuse("L1", "a member was forced, and instances without readable data look like a majority that is down")
 	lostBeforeForming      = newExcuse("L1", "faults have destroyed data, or made every instance hang, before the cluster had formed")
