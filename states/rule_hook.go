@@ -24,7 +24,9 @@ func (t *turn) cannotServe() string {
 		return t.Disk.Error
 	case t.claimFailed():
 		return tooFewLeft
-	case t.State == Discovering || t.State == Bootstrapping || t.Cluster.Known == No || t.Disk.Joined && t.Cluster.Known != Yes:
+	case t.State == Discovering || t.State == Bootstrapping || t.Cluster.Known == No:
+		return ""
+	case t.Cluster.Known != Yes && (t.Disk.Joined || t.Disk.State == DiskMember): // a founder votes before its record says so
 		return ""
 	}
 	if self, _ := t.Group.Instance(t.Self.ID); self.Unhealthy && !t.Disk.Joined { // the leader removes a learner that takes long
