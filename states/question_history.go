@@ -199,8 +199,18 @@ func (t *turn) hasRivalSince(since time.Time) bool {
 			return false
 		}
 		return rival.IsQuorum(func(v Voter) bool {
-			return t.answeredLately(v.Instance, since) && t.isElsewhere(v) && hasVoter(t.lastList(v.Instance), rival[i])
+			follows := t.answeredLately(v.Instance, since) && hasVoter(t.lastList(v.Instance), rival[i])
+			return (follows || t.awaitsDataOf(v.Instance, rival)) && t.isElsewhere(v)
 		})
+	})
+}
+
+// awaitsDataOf reports whether the server of an instance has joined these voters, and has not received
+// their data yet. Before etcd 3.4 it votes all the same, and may be needed for their quorum.
+func (t *turn) awaitsDataOf(instance string, voters VoterSet) bool {
+	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
+		empty := p.InstanceID == instance && p.ClusterID == t.Disk.Cluster && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.Started() })
+		return empty && voters.sharesTwo(votersIn(p.Members).Has)
 	})
 }
 
