@@ -75,7 +75,7 @@ func (d *goldenCase) absent(rest string) error {
 
 func (d *goldenCase) peer(rest string) error {
 	head, list := elements(rest)
-	p := Peer{InstanceID: head[0], Address: addressOf(head[0])}
+	p, serves := Peer{InstanceID: head[0], Address: addressOf(head[0])}, false
 	switch head[1] {
 	case "silent":
 		if len(head) > 2 { // silent 5m
@@ -94,14 +94,14 @@ func (d *goldenCase) peer(rest string) error {
 		if p.Members, err = d.readMembers(list); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(p.Members, func(m Member) bool { return m.Started() }) {
+		if serves = slices.ContainsFunc(p.Members, func(m Member) bool { return m.Started() }); serves {
 			d.o.LastServer = d.o.Now
 		}
 	default:
 		return fmt.Errorf("peer %q", head[1])
 	}
 	d.o.Polled = d.o.Now
-	if was := slices.IndexFunc(d.o.Peers, func(q Peer) bool { return q.InstanceID == p.InstanceID }); len(p.Members) > 0 {
+	if was := slices.IndexFunc(d.o.Peers, func(q Peer) bool { return q.InstanceID == p.InstanceID }); serves {
 		p.LastAt, p.LastCluster, p.LastMembers = d.o.Now, p.ClusterID, p.Members
 	} else if was >= 0 && p.Served {
 		q := &d.o.Peers[was]
