@@ -65,6 +65,8 @@ type daemon struct {
 	join    joinLock
 	started time.Duration // when this daemon was started
 	reached time.Duration // when its own server last answered a request for its status
+
+	sinceExit func() time.Duration // how long ago its server ended, by the clock of its instance
 }
 
 // instance is what the checks remember of an instance.
@@ -92,6 +94,8 @@ func (c *Checker) instance(n *world.Node) *instance {
 func (c *Checker) Started(p *world.Daemon, o *effects.Options) {
 	d := &daemon{check: c, world: c.world, node: p.Node, process: p, seen: c.instance(p.Node), started: c.world.Now}
 	c.daemons[p] = d
+	now, server := o.Now, o.Process
+	d.sinceExit = func() time.Duration { return now().Sub(server.Inspect().Exited) }
 	o.AutoScaling = checkedGroup{o.AutoScaling, d, 0}
 	o.Process = checkedProcess{o.Process, d}
 	o.Disk = checkedDisk{o.Disk, d}
