@@ -90,9 +90,13 @@ func (t *turn) hasSuccessors() bool {
 
 // claimFailed reports whether this instance is listed in a claim that cannot form a cluster any
 // more, because most of its instances were terminated first. Once this one is terminated too, the
-// others replace the claim.
+// others replace the claim. Neither the claim nor the record proves that its data has no writes,
+// because a daemon can miss that the cluster served. A member list does: etcd publishes the client
+// URL of a member through quorum, before it serves.
 func (t *turn) claimFailed() bool {
-	if !t.inPendingClaim() || t.Disk.Joined {
+	listed := t.Cluster.Remaining
+	mayHaveServed := t.Disk.Joined || t.Disk.State == DiskMember && len(listed) == 0 || slices.ContainsFunc(listed, func(m Member) bool { return m.Started() })
+	if !t.inPendingClaim() || mayHaveServed {
 		return false
 	}
 	return !t.Group.mayReachQuorum(t.Claim.Record.voters())
