@@ -154,7 +154,15 @@ func countVoters(n int) string {
 // for the leader to act on them.
 func (t *turn) hasMemberFacts() bool {
 	fresh := !t.Cluster.Asked.Before(t.entered) && t.Now.Sub(t.Cluster.Asked) <= staleMembers
-	return fresh && t.Local().Answers == Yes && t.Cluster.Known == Yes
+	return fresh && t.hasOwnList()
+}
+
+// hasOwnList reports whether the member list is that of the local server. If a request to it fails,
+// another server answers. That one, or this one, may have been forced to be a cluster of its own.
+func (t *turn) hasOwnList() bool {
+	c := &t.Cluster
+	_, listed := c.Member(c.Local.MemberID)
+	return c.Known == Yes && c.Local.Answers == Yes && listed && (c.By == 0 || c.By == c.Local.MemberID)
 }
 
 // condemned returns why the group will terminate an instance that may still run; empty if it will not.
