@@ -152,9 +152,12 @@ func countVoters(n int) string {
 
 // hasMemberFacts reports whether the member list and the health of all members are fresh enough
 // for the leader to act on them.
-func (t *turn) hasMemberFacts() bool {
-	fresh := !t.Cluster.Asked.Before(t.entered) && t.Now.Sub(t.Cluster.Asked) <= staleMembers
-	return fresh && t.hasOwnList()
+func (t *turn) hasMemberFacts() bool { return t.hasFreshMembers() && t.hasOwnList() }
+
+// hasFreshMembers reports whether the members were asked in this state, and not long ago: the daemon
+// may have been paused since.
+func (t *turn) hasFreshMembers() bool {
+	return !t.Cluster.Asked.Before(t.entered) && t.Now.Sub(t.Cluster.Asked) <= staleMembers
 }
 
 // hasOwnList reports whether the member list is that of the local server. If a request to it fails,

@@ -44,7 +44,7 @@ func (t *turn) nextRepair() (Command, string) {
 	hash, unclear := t.Upkeep.Compared.majority(t.Cluster.Members)
 	owner := t.Cluster.Upgrade.Lock.Owner
 	switch {
-	case t.Cluster.Known != Yes || t.Cluster.Upgrade.Known != Yes || t.Cluster.Asked.Before(t.entered):
+	case t.Cluster.Known != Yes || t.Cluster.Upgrade.Known != Yes || !t.hasFreshMembers():
 		return nil, "checking the members"
 	case healthy < n:
 		return nil, fmt.Sprintf("waiting for all members to be healthy: %d of %d are", healthy, n)

@@ -103,7 +103,7 @@ func (t *turn) handOver() (verdict, bool) {
 		v.why = "instance is being terminated, but the cluster does not answer: keeping etcd running"
 	case !listed:
 		return v, false // it has left
-	case t.Cluster.Asked.Before(t.entered):
+	case !t.hasFreshMembers():
 		v.why = "instance is being terminated: checking the other members"
 	case leads && t.staysInGroup(next):
 		// The leadership also moves if this member cannot leave yet: only the leader removes terminated members, and
