@@ -40,7 +40,8 @@ type moment struct {
 	members []states.Member
 	locks   locks
 	slept   time.Duration
-	deleted int // join locks, by operators
+	issued  time.Duration // slept, when the daemon gave the command: a fault can pause it once more before that is carried out
+	deleted int           // join locks, by operators
 }
 
 // The names of commands that checks treat in a way of their own.
@@ -63,6 +64,7 @@ func (c *Command) run(do func() error) error {
 	if c.lane == "etcd" {
 		d.count(callEdit, nil)
 	}
+	c.before.issued = d.process.Slept
 	defer d.world.Faults.Command(d.process, c.name)()
 	c.before.quorums = d.quorums()
 	err := c.check(do)

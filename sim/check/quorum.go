@@ -70,7 +70,7 @@ func (c *Command) mayTakeQuorum() bool {
 	if c.name == stopEtcd {
 		return d.excuses(clusterEndsWithGroup, d.endsWithGroup()) || d.wasPaused() || d.excuses(otherFailedJustNow, d.othersFailed())
 	}
-	return d.excuses(decidedBeforePause, d.process.Slept != c.before.slept) || d.excuses(noLearners, c.name == addMember && !c.learner && len(c.before.members) == 1)
+	return d.excuses(decidedBeforePause, d.process.Slept != c.before.issued) || d.excuses(noLearners, c.name == addMember && !c.learner && len(c.before.members) == 1)
 }
 
 // endsWithGroup reports whether the cluster ends with its group: then each instance stops its server, and archives what that has.
