@@ -67,8 +67,12 @@ func (e *Effects) newClusterQuery() *clusterQuery {
 	}
 	if !c.Lost.IsZero() {
 		q.listed = slices.Clone(c.Members)
-		for i := range e.facts.Peers {
-			q.listed = append(q.listed, e.facts.Peers[i].Members...)
+		// Peers are asked rarely while there is a quorum. Old answers have members that were removed since, and
+		// their terminated instances would count against the quorum.
+		if len(c.Members) == 0 || !e.facts.Polled.Before(c.Lost) {
+			for i := range e.facts.Peers {
+				q.listed = append(q.listed, e.facts.Peers[i].Members...)
+			}
 		}
 	}
 	changed := !e.lanes[states.LaneCluster].done.Before(c.At) // by a command of this daemon

@@ -296,6 +296,28 @@ func TestAskCluster_FindsRemainingMembersWithoutQuorum(t *testing.T) {
 	}
 }
 
+// A peer has listed a member that was removed before the quorum was lost.
+func TestAskCluster_IgnoresPeersFromBeforeTheLoss(t *testing.T) {
+	const removed = 0x99
+	r := clustered(t)
+	r.clusterNow(false)
+	r.facts.Peers = []states.Peer{{InstanceID: "i-b", Members: []states.Member{{ID: removed, Name: "i-x"}}}}
+	r.etcd.listErr = ErrUnhealthy
+	hasRemoved := func() bool {
+		for range 3 {
+			r.clusterNow(true)
+		}
+		return slices.ContainsFunc(r.clusterNow(true).Remaining, func(m states.Member) bool { return m.ID == removed })
+	}
+	if hasRemoved() {
+		t.Error("an old answer counts")
+	}
+	r.facts.Polled = r.Now()
+	if !hasRemoved() {
+		t.Error("an answer since the loss does not count")
+	}
+}
+
 func TestAskCluster_StaysUnknownWithoutEndpoints(t *testing.T) {
 	r := newRig(t, nil)
 	r.know()
