@@ -166,6 +166,8 @@ func (t *turn) restoreData(needs Needs) verdict {
 	case !a.Configured && !r.Restore.Kept:
 		v.why = "the cluster is to be restored from its archive, which this instance does not know: set --archive"
 		v.report(RestoreFailed, v.why)
+	case a.Running && !r.Restore.Kept: // the writer of the lost member is being stopped, and may still store changes
+		v.why = "archiving the last changes before the cluster is restored"
 	case waits != "":
 		v.why = waits
 		if t.Now.Sub(t.entered) > restoreDelay {
