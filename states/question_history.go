@@ -3,6 +3,7 @@ package states
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -109,9 +110,13 @@ func (t *turn) isOutvoted() bool {
 }
 
 // votersElsewhere returns the voters that the servers outside the member list have shown: raft elects
-// a leader only among those. The group stands for a list that is unknown.
+// a leader only among those. The group stands for a list that is unknown. It counts as large as it
+// wants to be, because one answer of Auto Scaling can omit an instance.
 func (t *turn) votersElsewhere() (sets []VoterSet) {
 	group, unknown := t.groupVoters(), t.Disk.KnownVoters == ""
+	for len(group) < t.Group.Desired {
+		group = append(group, Voter{Instance: "i-omitted-" + strconv.Itoa(len(group))})
+	}
 	for _, v := range group {
 		if t.isElsewhere(v) {
 			list := t.lastList(v.Instance)
