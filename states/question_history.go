@@ -94,12 +94,14 @@ func (t *turn) isElsewhere(v Voter) bool {
 }
 
 // mayRegroup reports whether this member, which the member list lacks, may still be a quorum of
-// these voters with those that have not dropped it.
+// these voters with those that have not dropped it. One that lists it as a learner has only not
+// applied its promotion yet.
 func (t *turn) mayRegroup(voters VoterSet) bool {
 	self := Voter{t.Disk.Member, t.Self.ID}
+	promoted := func(m Member) bool { return t.Disk.Joined && m.ID == self.ID }
 	return voters.IsQuorum(func(v Voter) bool {
 		list := t.lastList(v.Instance)
-		return v.Instance == t.Self.ID || t.isElsewhere(v) && (list == nil || hasVoter(list, self))
+		return v.Instance == t.Self.ID || t.isElsewhere(v) && (list == nil || hasVoter(list, self) || slices.ContainsFunc(list, promoted))
 	})
 }
 
