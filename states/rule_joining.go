@@ -231,7 +231,7 @@ func (t *turn) joinRunning() verdict {
 	case t.missedPublishAck():
 		v.why = "etcd has the data but does not serve: restarting it"
 		v.commands = append(v.commands, StopEtcd{Why: "it missed its publish acknowledgement, which was in the snapshot"})
-	case t.wasDropped() && t.missesRemoval():
+	case t.wasDropped() && t.missesRemoval() && (t.isContinued() || t.isOutvoted()): // it may be a voter already
 		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why = "waiting for etcd to answer"
