@@ -29,7 +29,11 @@ func (t *turn) watchForks(v *verdict) {
 		atMost(&v.needs.Group, slow) // they may be terminated
 	}
 	if t.suspectsFork() && lasts {
-		v.report(DataSwapped, "the member list lacks most voters that this member knew, and their instances are not terminated: start etcd there, and do not terminate them, because they may have newer data")
+		text := "the member list lacks most voters that this member knew, and their instances are not terminated: start etcd there, and do not terminate them, because they may have newer data"
+		if t.Archive.Configured { // their disks may be unreadable by now
+			text += "; so may the archive"
+		}
+		v.report(DataSwapped, text)
 	}
 	if t.hasRival() {
 		v.forked = t.Now

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
@@ -115,7 +116,10 @@ func (q *Quiet) reports(d dataCopy) bool {
 		codes = []states.Code{states.DataSwapped, states.ForeignData, states.RemovalNotConfirmed, states.DataUnreadable, states.QuorumLost}
 	}
 	return slices.ContainsFunc(q.world.Running(), func(n *world.Node) bool {
-		says := slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool { return slices.Contains(codes, r.Code) })
+		says := slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool {
+			namesArchive := r.Code == states.DataSwapped && strings.Contains(r.Text, "the archive")
+			return slices.Contains(codes, r.Code) || d.node == nil && namesArchive
+		})
 		return says && (d.node == nil || d.node == n)
 	})
 }
