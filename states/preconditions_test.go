@@ -70,6 +70,11 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 			return refusedRecovery(o, s, c)
 		} else if update && (s == Running || s == Upgrading) {
 			return refusedListing(o, c)
+		} else if update && s == Discovering {
+			want := c.Old
+			want.Members = slices.DeleteFunc(slices.Clone(want.Members), func(m ClaimMember) bool { return m.ID == o.Self.ID })
+			same := o.Claim.Record.Equal(&c.Old) && c.New.Equal(&want) && len(want.Members) > 0 && want.State == ClaimFormed
+			return unless(same && o.Disk.State == DiskEmpty, "more is changed than that an instance without data is not listed")
 		}
 		return refusedClaim(o, s, c)
 	case HoldJoinLock:

@@ -34,3 +34,17 @@ func (t *turn) listSelfInClaim(v *verdict) {
 	sortByID(want.Members)
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
 }
+
+// unlistSelfInClaim takes an instance without data off the claim, once no server has answered for a
+// while. No other instance can see that its disk is empty, so two such instances would wait for each
+// other for ever, instead of restoring the cluster.
+func (t *turn) unlistSelfInClaim(v *verdict) {
+	old := &t.Claim.Record
+	listed := t.Claim.Exists == Yes && old.State == ClaimFormed && old.Has(t.Self.ID) && len(old.Members) > 1
+	if !listed || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.restoresAfterLoss() || t.waitsForMembers(reportAfter) || t.silentPeer() != "" {
+		return
+	}
+	want := *old
+	want.Members = slices.DeleteFunc(slices.Clone(old.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
+	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
+}
