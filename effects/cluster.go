@@ -32,7 +32,6 @@ type clusterQuery struct {
 	wide     bool // check the health of every member
 
 	version states.MinorVersion // of the cluster, as the local server reported it before its status
-	ofPeers states.MinorVersion // of the cluster, as a peer has last reported it
 	probe   quorumProbe
 	upkeep  upkeep
 	cluster states.Cluster // as last known, with each answer in the place of what it replaces
@@ -65,9 +64,6 @@ func (e *Effects) newClusterQuery() *clusterQuery {
 	}
 	if !q.changing {
 		c.Settled = 0 // the version is not asked for, and may go down and up again unseen
-	}
-	for i := range e.facts.Peers {
-		q.ofPeers = cmp.Or(q.ofPeers, e.facts.Peers[i].ClusterVersion)
 	}
 	if !c.Lost.IsZero() {
 		q.listed = slices.Clone(c.Members)
@@ -278,7 +274,7 @@ var listsThroughQuorum = states.MinorVersion{Major: 3, Minor: 5}
 func (q *clusterQuery) readUpgradeLock(ctx context.Context, endpoints []string) error {
 	c := &q.cluster
 	err := q.askUpgrade(ctx, endpoints, q.at, c)
-	if minor := cmp.Or(c.Local.Version.MinorOf(), q.ofPeers); err != nil && minor.Known() && minor.Less(listsThroughQuorum) {
+	if v := c.Local.Version; err != nil && v.Known() && v.MinorOf().Less(listsThroughQuorum) {
 		c.Known, c.Lost = states.No, cmp.Or(c.Lost, q.at)
 	} else {
 		c.Known, c.Lost, c.Remaining = states.Yes, time.Time{}, nil

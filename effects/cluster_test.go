@@ -318,20 +318,6 @@ func TestAskCluster_IgnoresPeersFromBeforeTheLoss(t *testing.T) {
 	}
 }
 
-// Before 3.5 a server lists its members without a quorum. An instance without a server learns the version from its peers.
-func TestAskCluster_OldListProvesNoQuorum(t *testing.T) {
-	for minor, want := range map[int]states.Fact{4: states.No, 5: states.Yes} {
-		r := clustered(t)
-		r.clusterNow(true)
-		r.process.state.Running, r.etcd.keysErr = states.No, ErrUnhealthy
-		r.facts.Peers = []states.Peer{{InstanceID: "i-b", ClusterVersion: states.MinorVersion{Major: 3, Minor: minor}}}
-		r.clusterNow(true)
-		if c := r.clusterNow(true); c.Known != want {
-			t.Errorf("etcd 3.%d: the quorum is %s, want %s", minor, c.Known, want)
-		}
-	}
-}
-
 func TestAskCluster_StaysUnknownWithoutEndpoints(t *testing.T) {
 	r := newRig(t, nil)
 	r.know()
