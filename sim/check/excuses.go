@@ -23,7 +23,7 @@ var (
 	wipedWasRemoved        = newExcuse("S2", "the cluster had removed the member, so its ID has no vote: an open claim, or a peer that lags, has given it to the new server")
 	recordNamesOtherMinor  = newExcuse("S3", "a fault has damaged the record of the minor version, or replaced the data")
 	removedWithLock        = newExcuse("S3", "the member was removed, which the leader does before it releases that member's upgrade lock")
-	secondDaemon           = newExcuse("S3, C2, C6, C8, C9, L5", "a second daemon runs on the instance, which the lock on the data directory prevents")
+	secondDaemon           = newExcuse("S3, C2, C6, C8, C9, C11, L5", "a second daemon runs on the instance, which the lock on the data directory prevents")
 	stopsReplacedData      = newExcuse("S3, C2, C6, C8", "the stopped server runs on data that was replaced by hand")
 	stopsDisowned          = newExcuse("S3, C2, C6, C8", "a daemon has tried to name the cluster of the stopped server as replaced in the claim")
 	removalNotPublished    = newExcuse("S7", "the removal of the voter was requested less than 30 s ago")
