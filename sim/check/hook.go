@@ -28,7 +28,7 @@ func completesHookInTime(c *Command) error {
 	switch {
 	case c.hook == world.LaunchingHook && (c.outcome == "CONTINUE") != voter && !d.excuses(removedJustNow, c.wasJustRemoved()):
 		return fmt.Errorf("%s completes the launch with %s, but is a voter: %v", n, c.outcome, voter)
-	case c.hook == world.TerminatingHook && n.Etcd.Running() && !d.excuses(clusterEndsWithGroup, d.endsWithGroup()) && !d.excuses(secondDaemon, n.Second != nil):
+	case c.hook == world.TerminatingHook && n.Etcd.Running() && !d.excuses(clusterEndsWithGroup, d.endsWithGroup()) && !d.excuses(secondDaemon, n.Second != nil && d.process.Slept > 0):
 		return fmt.Errorf("%s completes the termination while its server runs", n)
 	case c.hook == world.TerminatingHook && voter && d.flushes() && !n.Etcd.Running():
 		revision := d.check.lacks(n)

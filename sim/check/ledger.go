@@ -115,10 +115,11 @@ func (q *Quiet) reports(d dataCopy) bool {
 	if d.node != nil && d.place == etcdfake.InUse {
 		codes = []states.Code{states.DataSwapped, states.ForeignData, states.RemovalNotConfirmed, states.DataUnreadable, states.QuorumLost}
 	}
+	isHistory := q.check.archived.folders[d.object] != nil // a copy of an instance's data needs data_kept
 	return slices.ContainsFunc(q.world.Running(), func(n *world.Node) bool {
 		says := slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool {
 			namesArchive := r.Code == states.DataSwapped && strings.Contains(r.Text, "the archive")
-			return slices.Contains(codes, r.Code) || d.node == nil && namesArchive
+			return slices.Contains(codes, r.Code) || isHistory && namesArchive
 		})
 		return says && (d.node == nil || d.node == n)
 	})
