@@ -94,7 +94,7 @@ func (d *goldenCase) peer(rest string) error {
 		if p.Members, err = d.readMembers(list); err != nil {
 			return err
 		}
-		if serves = slices.ContainsFunc(p.Members, func(m Member) bool { return m.Started() }); serves {
+		if serves = anyStarted(p.Members); serves {
 			d.o.LastServer = d.o.Now
 		}
 	default:

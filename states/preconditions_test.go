@@ -71,10 +71,7 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		} else if update && (s == Running || s == Upgrading) {
 			return refusedListing(o, c)
 		} else if update && s == Discovering {
-			want := c.Old
-			want.Members = slices.DeleteFunc(slices.Clone(want.Members), func(m ClaimMember) bool { return m.ID == o.Self.ID })
-			same := o.Claim.Record.Equal(&c.Old) && c.New.Equal(&want) && len(want.Members) > 0 && want.State == ClaimFormed
-			return unless(same && o.Disk.State == DiskEmpty, "more is changed than that an instance without data is not listed")
+			return refusedUnlisting(o, c)
 		}
 		return refusedClaim(o, s, c)
 	case HoldJoinLock:
@@ -253,9 +250,17 @@ func refusedListing(o *Observation, c UpdateClaim) string {
 	case c.New.State != ClaimFormed || c.New.ClusterID != o.Disk.Cluster || !c.Old.isOf(o.Disk.Cluster, testConfig.PeerPort):
 		return "the claim is that of another cluster"
 	case !c.New.Has(o.Self.ID) || !slices.Equal(others, c.Old.Members) || c.New.Token != c.Old.Token || !slices.Equal(c.New.Replaced, c.Old.Replaced):
-		return "more is changed than that this member is listed"
+		return "the update does more than add this member"
 	}
 	return unless(o.Disk.Joined && !slices.ContainsFunc(others, runs), "no voter, or a listed instance may lead")
+}
+
+// refusedUnlisting permits an instance without data only to remove itself from a formed claim.
+func refusedUnlisting(o *Observation, c UpdateClaim) string {
+	want := c.Old
+	want.Members = slices.DeleteFunc(slices.Clone(want.Members), func(m ClaimMember) bool { return m.ID == o.Self.ID })
+	same := o.Claim.Record.Equal(&c.Old) && c.New.Equal(&want) && len(want.Members) > 0 && want.State == ClaimFormed
+	return unless(same && o.Disk.State == DiskEmpty, "the disk is not empty, or the update does more than remove this instance")
 }
 
 // refusedRecovery permits to replace a cluster that has no quorum only if that cannot return, and no other instance can have later changes.

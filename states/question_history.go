@@ -94,8 +94,8 @@ func (t *turn) isElsewhere(v Voter) bool {
 }
 
 // mayRegroup reports whether this member, which the member list lacks, may still be a quorum of
-// these voters with those that have not dropped it. One that lists it as a learner has only not
-// applied its promotion yet.
+// these voters with those that have not dropped it. A peer that lists it as a learner has not
+// dropped it: it has not applied the promotion yet.
 func (t *turn) mayRegroup(voters VoterSet) bool {
 	self := Voter{t.Disk.Member, t.Self.ID}
 	promoted := func(m Member) bool { return t.Disk.Joined && m.ID == self.ID }
@@ -216,7 +216,7 @@ func (t *turn) hasRivalSince(since time.Time) bool {
 // their data yet. Before etcd 3.4 it votes all the same, and may be needed for their quorum.
 func (t *turn) awaitsDataOf(instance string, voters VoterSet) bool {
 	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
-		empty := p.InstanceID == instance && p.ClusterID == t.Disk.Cluster && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.Started() })
+		empty := p.InstanceID == instance && p.ClusterID == t.Disk.Cluster && !anyStarted(p.Members)
 		return empty && voters.sharesTwo(votersIn(p.Members).Has)
 	})
 }

@@ -161,7 +161,7 @@ func (t *turn) hasFreshMembers() bool {
 }
 
 // hasOwnList reports whether the member list is that of the local server. If a request to it fails,
-// another server answers. That one, or this one, may have been forced to be a cluster of its own.
+// another server responds, and either may have been started with --force-new-cluster.
 func (t *turn) hasOwnList() bool {
 	c := &t.Cluster
 	_, listed := c.Member(c.Local.MemberID)

@@ -36,7 +36,7 @@ func (t *turn) runningClusters() []*Peer {
 	var found []*Peer
 	for i := range t.Peers {
 		p := &t.Peers[i]
-		if t.Claim.Record.replaces(p.ClusterID) || !slices.ContainsFunc(p.Members, func(m Member) bool { return m.Started() }) {
+		if t.Claim.Record.replaces(p.ClusterID) || !anyStarted(p.Members) {
 			continue
 		}
 		if !slices.ContainsFunc(found, func(f *Peer) bool { return f.ClusterID == p.ClusterID }) {
@@ -44,6 +44,11 @@ func (t *turn) runningClusters() []*Peer {
 		}
 	}
 	return found
+}
+
+// anyStarted reports whether a member has published its client URL, which needs a quorum.
+func anyStarted(members []Member) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.Started() })
 }
 
 // startsLate reports whether the running cluster is that of the pending claim, and this instance is

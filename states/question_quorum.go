@@ -94,12 +94,12 @@ func (t *turn) hasSuccessors() bool {
 // because a daemon can miss that the cluster served. A member list does: etcd publishes the client
 // URL of a member through quorum, before it serves.
 func (t *turn) claimFailed() bool {
-	listed := t.Cluster.Remaining
-	mayHaveServed := t.Disk.Joined || t.Disk.State == DiskMember && len(listed) == 0 || slices.ContainsFunc(listed, func(m Member) bool { return m.Started() })
-	if !t.inPendingClaim() || mayHaveServed {
+	if !t.inPendingClaim() || t.Disk.Joined {
 		return false
 	}
-	return !t.Group.mayReachQuorum(t.Claim.Record.voters())
+	listed := t.Cluster.Remaining
+	mayHaveServed := anyStarted(listed) || len(listed) == 0 && t.Disk.State == DiskMember
+	return !mayHaveServed && !t.Group.mayReachQuorum(t.Claim.Record.voters())
 }
 
 // voters returns the members of a claim, which has no member IDs.

@@ -11,7 +11,7 @@ import (
 func (t *turn) keepArchive(v *verdict) {
 	a := &t.Archive
 	switch leads := (t.State == LeadingHousekeeping || t.leadsWhileLeaving(v)) && !t.suspectsFork(); {
-	case leads && a.Configured && !a.Running && t.hasOwnList(): // else it may be a member that was made a cluster of its own
+	case leads && a.Configured && !a.Running && t.hasOwnList(): // else it may have been started with --force-new-cluster
 		v.commands = append(v.commands, StartArchive{})
 		if a.Error != "" {
 			v.report(ArchiveBehind, "the cluster is not archived: "+a.Error)

@@ -37,7 +37,7 @@ func (t *turn) listSelfInClaim(v *verdict) {
 
 // unlistSelfInClaim takes an instance without data off the claim, once no server has answered for a
 // while. No other instance can see that its disk is empty, so two such instances would wait for each
-// other for ever, instead of restoring the cluster.
+// other forever, instead of restoring the cluster.
 func (t *turn) unlistSelfInClaim(v *verdict) {
 	old := &t.Claim.Record
 	listed := t.Claim.Exists == Yes && old.State == ClaimFormed && old.Has(t.Self.ID) && len(old.Members) > 1

@@ -40,7 +40,7 @@ type moment struct {
 	members []states.Member
 	locks   locks
 	slept   time.Duration
-	issued  time.Duration // slept, when the daemon gave the command: a fault can pause it once more before that is carried out
+	issued  time.Duration // slept as of when the daemon issued the command; a fault can pause it again before it runs
 	deleted int           // join locks, by operators
 }
 
