@@ -82,13 +82,21 @@ func bootID() string {
 	return strings.TrimSpace(string(data))
 }
 
-// commandLine returns the arguments of a process; a zombie has none.
+// execWait is how long the kernel may take to load a program.
+const execWait = 5 * time.Second
+
+// commandLine returns the arguments of a process; a zombie has none. During an exec the kernel shows the new program before its arguments
+// (fs/binfmt_elf.c create_elf_tables), so it waits for those of a process that has a program.
 func commandLine(pid int) []string {
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	if err != nil || len(data) == 0 {
-		return nil
+	for start := time.Now(); time.Since(start) < execWait; time.Sleep(time.Millisecond) {
+		if data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil && len(data) > 0 {
+			return strings.Split(strings.TrimSuffix(string(data), "\x00"), "\x00")
+		}
+		if _, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); err != nil {
+			break
+		}
 	}
-	return strings.Split(strings.TrimSuffix(string(data), "\x00"), "\x00")
+	return nil
 }
 
 // serves reports whether a command line is that of an etcd on the data directory.

@@ -111,7 +111,7 @@ func TestAdopt_KnowsURLsOfOtherServer(t *testing.T) {
 	cmd := exec.Command(m.program(v37), "--data-dir", m.o.DataDir, "--listen-client-urls", url+":12379", "--advertise-client-urls", url+":12379",
 		"--listen-peer-urls", url+":12380", "--initial-advertise-peer-urls", url+":12380", "--initial-cluster", "default="+url+":12380")
 	must(t, cmd.Start())
-	go func() { _ = cmd.Wait() }()
+	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	m.open()
 	if p := m.Inspect(); p.PID != cmd.Process.Pid || p.Clients != url+":12379" {
 		t.Errorf("adopted %+v", p)

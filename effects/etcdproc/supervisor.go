@@ -213,7 +213,7 @@ func (s *Supervisor) Start(start states.StartEtcd) error {
 		s.o.Log.Error().Err(err).Msg("cannot read when etcd started: it will be neither stopped nor adopted")
 	}
 	s.writePID(pidFile{procID: l.id, Minor: start.Minor.String(), Exe: cmd.Path, LogOffset: s.tail.runStart(), Settings: settings})
-	s.begin(l, start.Minor, cmd.Args, s.o.Now()) // the kernel shows no arguments in the first moments of a process
+	s.begin(l, start.Minor, cmd.Args, s.o.Now())
 	go func() {
 		_ = cmd.Wait()
 		s.ended(l, endOf(cmd.ProcessState))

@@ -395,3 +395,17 @@ func TestCommandLine_IsEmptyWhileTheKernelShowsNone(t *testing.T) {
 		t.Errorf("a zombie has the arguments %q", args)
 	}
 }
+
+// Start returns before the kernel has finished the exec. A server that is missed then is not adopted.
+func TestCommandLine_OfProcessThatHasJustStarted(t *testing.T) {
+	for range 200 {
+		cmd := exec.Command("sleep", "60")
+		must(t, cmd.Start())
+		args := commandLine(cmd.Process.Pid)
+		must(t, cmd.Process.Kill())
+		_ = cmd.Wait()
+		if !slices.Equal(args, cmd.Args) {
+			t.Fatalf("got %q", args)
+		}
+	}
+}

@@ -18,7 +18,14 @@ const marker = "LOCALCLOUD_INSTANCE"
 // mark returns the mark of a process; false if it has none, belongs to another
 // user, or has ended.
 func mark(pid int) (string, bool) {
-	env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
+	dir := filepath.Join("/proc", strconv.Itoa(pid))
+	env, err := os.ReadFile(filepath.Join(dir, "environ"))
+	if err == nil && len(env) == 0 {
+		for start := time.Now(); isInExec(dir) && time.Since(start) < 5*time.Second; {
+			time.Sleep(time.Millisecond)
+		}
+		env, err = os.ReadFile(filepath.Join(dir, "environ"))
+	}
 	if err != nil {
 		return "", false
 	}
@@ -28,6 +35,15 @@ func mark(pid int) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// isInExec reports whether the kernel is loading the program of a process. It has memory then,
+// but its environment and the end of its code are not set yet (fs/binfmt_elf.c, proc_pid_stat(5)).
+func isInExec(dir string) bool {
+	const first, vsize, endcode = 3, 23, 27
+	stat, _ := os.ReadFile(filepath.Join(dir, "stat"))
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	return len(fields) > endcode-first && fields[vsize-first] != "0" && fields[endcode-first] == "0"
 }
 
 // markOf returns a function that recognizes the mark of an instance of this process's clouds.
