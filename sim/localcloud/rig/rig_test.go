@@ -141,21 +141,20 @@ func staleReadsAreNoticed(ctx context.Context, t *testing.T, r *rig.Rig, v *clus
 	for _, tampered := range []bool{false, true} {
 		prefix := fmt.Sprintf("history/%t/", tampered)
 		clients := history.Record(r, prefix)
-		reach := func(n int) {
-			for n += clients.Operations(); clients.Operations() < n && ctx.Err() == nil; {
-				time.Sleep(10 * time.Millisecond)
-			}
+		for clients.Operations() < 100 && ctx.Err() == nil {
+			time.Sleep(10 * time.Millisecond)
 		}
-		reach(100)
+		clients.Stop() // or a client could overwrite the value before any has read it
 		for n := range 3 {
-			if tampered {
+			if tampered { // only one of the keys has ever had this value
 				if _, err := client.Put(ctx, fmt.Sprint(prefix, n), "1"); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		reach(50)
-		clients.Stop()
+		if err := clients.ReadAll(ctx, client); err != nil {
+			t.Fatal(err)
+		}
 		if err := clients.Linearizable(); (err != nil) != tampered {
 			t.Errorf("%s, tampered with: %t: %v", clients.Summary(), tampered, err)
 		}

@@ -54,6 +54,16 @@ func (c *Clients) Stop() {
 	c.all.Wait()
 }
 
+// ReadAll records one more read of each key. A value that changed after the last operation on its key is noticed only that way.
+func (c *Clients) ReadAll(ctx context.Context, client *clientv3.Client) error {
+	for n := range keys {
+		if err := c.do(ctx, client, &operation{client: clients, kind: get, key: c.prefix + strconv.Itoa(n)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Operations returns the number of operations that have ended.
 func (c *Clients) Operations() int {
 	c.mu.Lock()
