@@ -124,7 +124,8 @@ func (e *Effects) start(l states.Lane, batch []states.Command) {
 		return func() {
 			e.lanes[l].ended(e.Now(), failed)
 			for _, s := range e.changedBy(l) {
-				s.dirty = true
+				outage := failed && s.failures > 0 && l != states.LaneCluster // AWS counts failed requests against its limits too
+				s.dirty = s.dirty || !outage
 			}
 			for _, deliver := range delivers {
 				deliver()

@@ -140,6 +140,27 @@ func TestLane_PausesAfterFailures(t *testing.T) {
 	}
 }
 
+// In an outage both fail, and a read after each command would double the requests.
+func TestLane_FailureKeepsPauseOfFailingSource(t *testing.T) {
+	r := newRig(t, nil)
+	r.know()
+	r.failing("autoscaling")
+	for range 7 {
+		r.pass(maxPause)
+		r.turn(states.Needs{Group: time.Second})
+	}
+	reads := r.asked(groupCall, func() {
+		for range 200 {
+			r.Execute([]states.Command{states.ReplaceInstance{ID: r.ids[1]}})
+			r.turn(states.Needs{Group: time.Second})
+			r.pass(100 * time.Millisecond)
+		}
+	})
+	if failures := r.lanes[states.LaneGroup].failures; reads != 0 || failures < 5 {
+		t.Errorf("the group is read %d times during its pause, and the command fails %d times", reads, failures)
+	}
+}
+
 // The group can still show that a hook holds the instance, and then every decision has the command.
 func TestLane_PausesBeforeRepeatingSuccess(t *testing.T) {
 	r := newRig(t, nil)
