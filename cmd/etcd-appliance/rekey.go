@@ -98,6 +98,9 @@ func (f *rekeyFlags) run(ctx context.Context, c *config.Config, in io.Reader, ou
 	}
 	defer end()
 	r.inspect = r.trustOf
+	if r.wanted, err = r.groups.Capacity(ctx); err != nil {
+		return fmt.Errorf("read the size of the group: %w", err)
+	}
 	return r.run(ctx, f.closeOld, f.yes, in)
 }
 
@@ -116,6 +119,8 @@ type rekeyer struct {
 	change
 	old, fresh *authority.Key // old is nil if only the new one is known, or needed
 	alias      string         // by which the old key is known
+
+	wanted int // how many instances the groups want
 }
 
 // trustOf asks a member which keys it trusts.
@@ -133,10 +138,28 @@ func (r *rekeyer) trustOf(ctx context.Context, m *states.Member) string {
 	return "authority key " + strings.ReplaceAll(string(m.Trust), " ", " and ")
 }
 
-func (r *rekeyer) run(ctx context.Context, closeOld, yes bool, in io.Reader) error {
+// hasAll reports whether a member list is as long as the groups want. A member that was started with
+// --force-new-cluster lists only itself, and the next step would lock out the others, whose keys it does not show.
+func (r *rekeyer) hasAll(members []states.Member) bool { return len(members) >= r.wanted }
+
+// awaitMembers returns the member list, once it is complete.
+func (r *rekeyer) awaitMembers(ctx context.Context) ([]states.Member, error) {
 	members, err := r.look(ctx)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("read the member list: %w", err), "name a running member with --endpoints")
+		return nil, cli.WithHint(fmt.Errorf("read the member list: %w", err), "name a running member with --endpoints")
+	}
+	if r.hasAll(members) {
+		return members, nil
+	}
+	fmt.Fprintf(r.out, "Waiting until the cluster has the %d members that the group wants.\n", r.wanted)
+	err = r.watch(ctx, func(now []states.Member) bool { members = now; return r.hasAll(now) })
+	return members, err
+}
+
+func (r *rekeyer) run(ctx context.Context, closeOld, yes bool, in io.Reader) error {
+	members, err := r.awaitMembers(ctx)
+	if err != nil {
+		return err
 	}
 	only := r.fresh.Trust()
 	renewed := !slices.ContainsFunc(members, func(m states.Member) bool { return !strings.HasPrefix(string(m.Trust), string(only)) })
@@ -166,7 +189,8 @@ func (r *rekeyer) run(ctx context.Context, closeOld, yes bool, in io.Reader) err
 		if err := r.order(ctx, map[string]string{effects.KeyTag: r.names(step)}); err != nil {
 			return err
 		}
-		if err := r.watch(ctx, func(now []states.Member) bool { members = now; return allTrust(now, step) }); err != nil {
+		done := func(now []states.Member) bool { members = now; return allTrust(now, step) && r.hasAll(now) }
+		if err := r.watch(ctx, done); err != nil {
 			return err
 		}
 	}

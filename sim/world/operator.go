@@ -42,10 +42,10 @@ func (w *World) ChangeKeys(steps ...states.Trust) {
 	}
 }
 
-// trusts reports whether every member runs with these authority keys.
+// trusts reports whether the members are as many as the group wants, and all run with these authority keys.
 func (w *World) trusts(keys states.Trust) bool {
 	cluster := w.Served()
-	return cluster != nil && !slices.ContainsFunc(cluster.Members(), func(m states.Member) bool {
+	return cluster != nil && len(cluster.Members()) >= w.Desired() && !slices.ContainsFunc(cluster.Members(), func(m states.Member) bool {
 		n := w.byID[m.Name]
 		return n == nil || n.Etcd.Trust() != keys
 	})

@@ -104,6 +104,16 @@ func (g Groups) Describe(ctx context.Context) ([]types.AutoScalingGroup, error) 
 	return all, nil
 }
 
+// Capacity returns the sum of the desired capacities.
+func (g Groups) Capacity(ctx context.Context) (int, error) {
+	all, err := g.Describe(ctx)
+	sum := 0
+	for i := range all {
+		sum += int(aws.ToInt32(all[i].DesiredCapacity))
+	}
+	return sum, err
+}
+
 // Tag sets tags of all groups, which the daemons read.
 func (g Groups) Tag(ctx context.Context, tags map[string]string) error {
 	for _, one := range g {
