@@ -63,6 +63,7 @@ fi
 
 # A new user unpacks the archive anywhere, and starts a cluster without any flag.
 log=$work/cloud.log
+: >"$log" # a background job opens its output only after the fork, which can be later than the first read
 (cd "$work" && exec tar/usr/bin/etcd-appliance-dev cloud) >"$log" 2>&1 &
 cloud=$!
 trap '{ kill -TERM "$cloud" && wait "$cloud"; } || true; rm -rf "$work"' EXIT

@@ -84,6 +84,7 @@ instance() {
 # serve waits for the cluster, writes a key to one member, and reads it from all.
 serve() {
 	local endpoints member users etcdctl=$image/opt/etcd/bin/etcdctl
+	: >"$log" # a background job opens its output only after the fork, which can be later than the first read
 	bin/dev cloud --no-tls --daemon "$work/instance" --dir "$work/cloud" --etcd-dir "$image/opt/etcd" --etcd-version 3.7 >"$log" 2>&1 &
 	cloud=$!
 	for _ in $(seq 240); do
