@@ -23,7 +23,7 @@ type clusterQuery struct {
 	server    string          // client URL of the local server; empty while none runs
 	pid       int             // of the local server
 	quota     int64           // of its database
-	joining   bool            // the local server was started to join a cluster
+	joining   bool            // the local server was started to join a cluster, and has not answered yet
 	endpoints []string        // client URLs of the members
 	listed    []states.Member // by the cluster or by a peer; only needed while the quorum is lost
 
@@ -321,7 +321,9 @@ func (e *Effects) setCluster(c states.Cluster, pid int) {
 	if since := c.Local.Since; e.facts.Process.Exits > 0 && !since.IsZero() && c.At.Sub(since) >= settledAfter {
 		e.Process.Settle()
 	}
-	if c.Local.Answers != states.Yes {
+	if c.Local.Answers == states.Yes {
+		e.joining = false // it may be promoted from now on, which a member list can show late
+	} else {
 		e.facts.Speeds = nil
 	}
 	if c.Local.MemberID == e.compacted.member {

@@ -478,6 +478,11 @@ func TestAskCluster_ReportsRestoredLearner(t *testing.T) {
 	if l := r.clusterNow(true).Local; l.Answers != states.Yes || !l.Restored.IsZero() {
 		t.Errorf("serves: %+v", l)
 	}
+	clear(r.etcd.status)
+	r.clusterNow(true)
+	if l := r.clusterNow(true).Local; l.Answers == states.Yes || !l.Restored.IsZero() {
+		t.Errorf("stalls after it has served: %+v", l)
+	}
 }
 
 // A daemon that was paused does not know whether a server has run meanwhile.

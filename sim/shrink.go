@@ -195,6 +195,9 @@ func (s *shrinker) rest() {
 
 // byStep leaves out steps of the script, the last first, but those that demand a whole cluster.
 func (s *shrinker) byStep() {
+	if s.invariant == "L1" {
+		return // without the step that ends a fault, such as heal, no cluster becomes whole
+	}
 	for i := len(s.best.Plan.Script) - 1; i >= 0; i-- {
 		p := s.best.Plan
 		if p.Script[i] != "stabilize" {

@@ -18,6 +18,7 @@ type verdict struct {
 	forked   time.Time // see memory
 	dropped  time.Time // see memory
 	unforced time.Time // see memory
+	disputed Fact      // see memory; Unknown changes nothing
 	expelled bool      // see memory
 }
 

@@ -29,3 +29,13 @@ func (t *turn) removeTerminated(v *verdict) (why string) {
 	}
 	return ""
 }
+
+// releaseTerminatedLock releases the upgrade lock if its owner is terminated, and returns what it does.
+func (t *turn) releaseTerminatedLock(v *verdict) string {
+	u := &t.Cluster.Upgrade
+	if u.Known != Yes || u.Lock.Owner == "" || t.Group.Terminated(u.Lock.Owner) != Yes {
+		return ""
+	}
+	v.commands = append(v.commands, ReleaseUpgradeLock{Lock: u.Lock, Why: "instance terminated"})
+	return fmt.Sprintf("releasing the upgrade lock of %s: instance terminated", u.Lock.Owner)
+}

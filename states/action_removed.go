@@ -6,7 +6,7 @@ func (t *turn) runRemoved() verdict {
 	exited, removed, recorded := t.Process.Exited, t.removed(), t.recordedVoters()
 	if removed == Yes && t.Cluster.continuesVoters(recorded) {
 		v.why = "member was removed from the cluster: joining again with an empty disk"
-		v.commands = []Command{SetAsideData{Why: "member was removed"}}
+		v.commands = []Command{SetAsideData{Why: "member was removed", Keep: t.disputed}}
 		return v
 	}
 	groupRead := t.Group.Known == Yes && t.Group.At.After(exited)

@@ -135,6 +135,10 @@ func details(c Command) string {
 			return fmt.Sprintf(" (as %s at %s)", c.Name, c.Address)
 		}
 		return fmt.Sprintf(" (as %s at %s, token %s:%s)", c.Name, c.Address, c.Token, listMembers(c.Cluster))
+	case SetAsideData:
+		if c.Keep {
+			return " (in kept/)"
+		}
 	case RecordJoined:
 		return " (voters: " + ParseVoters(c.Voters).Instances() + ")"
 	case UpdateClaim:

@@ -18,7 +18,7 @@ var (
 var duties = []duty{
 	{do: (*turn).updatePeerURL},
 	{do: (*turn).handleHook},
-	{(*turn).watchForks, []State{Discovering, Running, Upgrading, LeadingHousekeeping, Leaving}},
+	{(*turn).watchForks, []State{Discovering, Joining, Running, Upgrading, LeadingHousekeeping, Leaving}},
 	{(*turn).replaceUnhealthy, []State{LeadingHousekeeping, Leaving}},
 	{do: (*turn).keepArchive},
 	{(*turn).compact, []State{LeadingHousekeeping}},

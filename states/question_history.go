@@ -183,6 +183,11 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 	group := t.groupVoters()
 	if t.Disk.State == DiskEmpty { // it may be new, and then no quorum needs it
 		group = slices.DeleteFunc(group, func(v Voter) bool { return v.Instance == t.Self.ID })
+		for _, v := range votersIn(t.Cluster.Members) { // one that leaves the group stays until this instance has joined
+			if in, _ := t.Group.Instance(v.Instance); !in.InGroup && in.State == InstanceRunning {
+				group = append(group, v)
+			}
+		}
 	}
 	outside := func(v Voter) bool { in, _ := t.Group.Instance(v.Instance); return !in.Unhealthy && t.isElsewhere(v) }
 	return slices.ContainsFunc(voters, outside) && (t.Group.Known != Yes || t.mayBeElsewhere(group))
@@ -233,11 +238,11 @@ func (t *turn) ownVoters() VoterSet {
 	return nil
 }
 
-// isStranded reports whether the server of a voter has run without a quorum for long. If it has joined a
-// forced member that gave way, it gets none again, and keeps telling the others that they were removed.
+// isStranded reports whether the server has run without a quorum for long. If it has joined a forced member
+// that is gone, it gets none again, and keeps telling the others that they were removed. A learner does too.
 func (t *turn) isStranded() bool {
 	lasts := t.Cluster.Known == No && t.Now.Sub(t.Cluster.Lost) > reportAfter
-	return lasts && t.Process.Running == Yes && t.Disk.Joined && !t.Local().hasLeader()
+	return lasts && t.Process.Running == Yes && !t.Local().hasLeader()
 }
 
 func (t *turn) answeredLately(instance string, since time.Time) bool {

@@ -19,14 +19,36 @@ func (t *turn) silentPeer() string {
 	}
 	for i := range t.Group.Instances {
 		in := &t.Group.Instances[i]
-		if !in.InGroup || in.Unhealthy || in.State != InstanceRunning || in.ID == t.Self.ID {
-			continue
-		}
-		if !slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID && p.Answers != Unknown }) {
+		if t.mustAnswer(in) && !slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID && p.Answers != Unknown }) {
 			return fmt.Sprintf("waiting for %s to accept or refuse a connection", in.ID)
 		}
 	}
 	return ""
+}
+
+// mustAnswer reports whether a new cluster waits for an instance.
+func (t *turn) mustAnswer(in *Instance) bool {
+	return in.InGroup && !in.Unhealthy && in.State == InstanceRunning && in.ID != t.Self.ID
+}
+
+// hungPeer returns an instance for which a new cluster waits, and which has been silent for longer
+// than a boot takes; empty if there is none.
+func (t *turn) hungPeer() string {
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; t.mustAnswer(in) && t.silentFor(in.ID) > 5*time.Minute {
+			return in.ID
+		}
+	}
+	return ""
+}
+
+// silentFor returns for how long an instance has neither accepted nor refused a connection.
+func (t *turn) silentFor(instance string) time.Duration {
+	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && !p.Silent.IsZero() })
+	if i < 0 || t.Now.Sub(t.Polled) > 2*slow {
+		return 0
+	}
+	return t.Polled.Sub(t.Peers[i].Silent)
 }
 
 // runningClusters returns one answering peer of each cluster with started members, by cluster ID. A

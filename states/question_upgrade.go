@@ -226,7 +226,7 @@ func (t *turn) haltObsolete(next *UpgradeLock) bool {
 		return halted.matches(t.Local().Version) || installed.Known() && installed != halted.Patch
 	case NoChange, ToMinor, Defragmentation:
 	}
-	return t.Wanted == t.Process.Minor || next.To.Known() && next.To != halted.To
+	return t.Wanted == t.Process.Minor || next.Change() == ToMinor && next.To != halted.To
 }
 
 // wantedSince returns since when all of these are true: this member wants another server, it is in a state that can

@@ -40,12 +40,17 @@ func (t *turn) bootstrap() verdict {
 	}
 	v := verdict{why: fmt.Sprintf("forming the cluster with the %d members of the claim", len(record.Members)), needs: needs}
 	minor := cmp.Or(record.Minor, t.Wanted)
+	// If the record beside the data still exists, the empty directory is no loss: the server ended before it had a log,
+	// and so before it could vote.
+	lost := !t.Process.Started.IsZero() && t.mayHaveVoted() && t.Disk.Name == ""
 	switch {
-	case len(record.Members) > 1 && !t.Process.Started.IsZero() && t.mayHaveVoted() && t.Disk.Name == "":
-		// This member may have voted. The other instances can form the cluster without it, and then it joins. If the
-		// record beside the data still exists, the empty directory is no loss: the server ended before it had a log,
-		// and so before it could vote.
+	case lost && len(record.Members) > 1:
+		// This member may have voted. The other instances can form the cluster without it, and then it joins.
 		v.why = "the data of the first start is lost: joining once the other members have formed the cluster"
+		v.report(DataLost, v.why)
+	case lost && (t.Group.At.Before(t.Process.Exited) || t.silentPeer() != ""):
+		// The cluster may have grown while AWS did not answer, which also kept its claim open.
+		v.why = "the data of the first start is lost: looking for instances that have joined since"
 		v.report(DataLost, v.why)
 	case !t.isInstalled(minor):
 		v.why = fmt.Sprintf("cannot form the cluster: no etcd %s server is installed", minor)

@@ -6,11 +6,14 @@ import (
 )
 
 // watchForks makes this member give way if other servers are the cluster. It looks for them at once
-// if it suspects a fork. A leader, or a voter without a quorum, also does once an instance of the
+// if it suspects a fork. A leader, or a member without a quorum, also does once an instance of the
 // group has been no member for long.
 func (t *turn) watchForks(v *verdict) {
 	if t.isUnforced() {
 		v.unforced = t.Process.Started
+	}
+	if t.runsListed() {
+		v.disputed = Is(t.suspectsFork())
 	}
 	if !t.suspectsFork() && !t.lacksInstance() {
 		return
@@ -41,7 +44,7 @@ func (t *turn) watchForks(v *verdict) {
 }
 
 // lacksInstance reports whether a running instance of the group is not in the member list of a
-// leader, or of a voter without a quorum.
+// leader, or of a member without a quorum.
 func (t *turn) lacksInstance() bool {
 	members := t.Cluster.Members
 	if t.isStranded() {

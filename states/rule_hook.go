@@ -15,9 +15,9 @@ const abandonAfter = 15 * time.Minute
 const publishTimeout = time.Hour
 
 // cannotServe returns why this instance cannot become a healthy voter, if the cause is on this instance, so that
-// another instance may succeed. It is empty in three cases: while the first majority may still form, because every
-// instance waits for the same one; while a cluster has no quorum; and while a learner receives its data, however long
-// that takes.
+// another instance may succeed. It is empty while the first majority may still form, because every instance waits for
+// the same one; while a cluster has no quorum; while a learner receives its data, however long that takes; and for a
+// voter, which the quorum may need.
 func (t *turn) cannotServe() string {
 	switch {
 	case t.Disk.State == DiskUnknown && t.Disk.Error != "":
@@ -27,6 +27,9 @@ func (t *turn) cannotServe() string {
 	case t.State == Discovering || t.State == Bootstrapping || t.Cluster.Known == No:
 		return ""
 	case t.Cluster.Known != Yes && (t.Disk.Joined || t.Disk.State == DiskMember): // a founder votes before its record says so
+		return ""
+	}
+	if me, listed := t.Cluster.Member(t.Disk.Member); listed && !me.Learner && me.Started() {
 		return ""
 	}
 	if self, _ := t.Group.Instance(t.Self.ID); self.Unhealthy && !t.Disk.Joined { // the leader removes a learner that takes long
@@ -97,6 +100,8 @@ func (t *turn) launchWaits() string {
 		return "for the member to be a healthy voter"
 	case t.Cluster.Known != Yes || !listed || me.Learner || !me.Started() || !local.Serves() || me.Health != Yes:
 		return "for the member to be a healthy voter"
+	case t.suspectsFork(): // the group would go on to terminate an instance that may have newer data
+		return "for the other voters that this member knew"
 	case t.DNS.Configured && !t.published(t.Self.Address) && t.inTheWay(t.recordName(), "A") == nil && (t.DNS.Known != Yes || t.claimIsOurs()) && t.Now.Sub(t.Group.Hook.Since) < publishTimeout:
 		return "for DNS to list the member"
 	case t.holdsUpgradeLock():

@@ -30,8 +30,9 @@ func (t *turn) housekeep() verdict {
 		return v
 	}
 	if t.suspectsFork() {
-		// A learner that is gone would keep new instances out, which then look like voters that are down.
-		v.why = "leader: " + cmp.Or(t.removeTerminated(&v), "looking for the other voters that this member knew")
+		// A learner or the owner of the upgrade lock that is gone would keep new instances out, which then look like
+		// voters that are down.
+		v.why = "leader: " + cmp.Or(t.releaseTerminatedLock(&v), t.removeTerminated(&v), "looking for the other voters that this member knew")
 		return v
 	}
 	t.reportMembers(&v)
@@ -167,7 +168,7 @@ func (t *turn) reportMembers(v *verdict) {
 		v.report(RegionUnreachable, fmt.Sprintf("AWS does not answer in %s: upgrades are paused, and members missing from AWS responses are kept", strings.Join(t.Group.Silent, ", ")))
 	}
 	if n, _ := t.Cluster.Voters(); t.Group.Known == Yes && n != t.Group.Desired {
-		v.needs.Cluster = fast
+		atMost(&v.needs.Cluster, medium) // it lasts for as long as EC2 has no capacity
 	}
 }
 

@@ -46,6 +46,8 @@ func (t *turn) joinWithoutData(p *Peer) verdict {
 	added := mine != nil && mine.ID == t.Join.Added && !mine.Started() && !t.addedMemberRan()
 	minor, unfit := t.joinMinor(p, added)
 	switch {
+	case t.isAwaitedBy(p):
+		t.startAwaited(&v, p)
 	case t.Cluster.Known != Yes:
 		v.why = "waiting for the cluster to have a quorum"
 	case t.Cluster.ID != p.ClusterID:
@@ -61,19 +63,50 @@ func (t *turn) joinWithoutData(p *Peer) verdict {
 		v.report(JoinBlocked, unfit)
 	case added:
 		v.why, v.commands = fmt.Sprintf("added as member %x: starting etcd", mine.ID), t.renewJoinLock()
-		if etcd := &t.Process; etcd.Exits > 1 && etcd.Reason != ExitRemoved { // a single exit may be chance, for example if the member list changed meanwhile
-			v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row: %s", etcd.Exits, etcd.Detail))
-		}
-		if t.startDue() {
-			v.commands = append(v.commands, StartEtcd{
-				Minor: minor, Name: t.Self.ID, Address: t.Self.Address, State: ClusterExisting, Token: t.Name, Cluster: t.initialCluster(),
-				Plain: t.plainMembers(), Encryption: t.joinEncryption(minor),
-			})
-		}
+		t.startEmpty(&v, minor)
 	default:
 		t.addSelf(&v, minor)
 	}
 	return v
+}
+
+// startEmpty starts the server of the member that the list has for this instance.
+func (t *turn) startEmpty(v *verdict, minor MinorVersion) {
+	if etcd := &t.Process; etcd.Exits > 1 && etcd.Reason != ExitRemoved { // a single exit may be chance, for example if the member list changed meanwhile
+		v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row: %s", etcd.Exits, etcd.Detail))
+	}
+	if t.startDue() {
+		v.commands = append(v.commands, StartEtcd{
+			Minor: minor, Name: t.Self.ID, Address: t.Self.Address, State: ClusterExisting, Token: t.Name, Cluster: t.initialCluster(),
+			Plain: t.plainMembers(), Encryption: t.joinEncryption(minor),
+		})
+	}
+}
+
+// isAwaitedBy reports whether the cluster of a peer has no quorum, and lists a voter that this instance may start. Before
+// etcd 3.4 a new member votes at once, so a cluster of one has no quorum from the request until its second server runs.
+// That voter is started even if the response was lost, or a server has run for it: it cannot be removed, and the other
+// voter has every committed entry. In a larger cluster it must be the one that this daemon has added.
+func (t *turn) isAwaitedBy(p *Peer) bool {
+	if !t.unstartedIn(p) || t.Cluster.Known == Unknown || t.Cluster.Known == Yes && t.Cluster.hasQuorum() {
+		return false
+	}
+	voters := votersIn(p.Members)
+	return len(voters) == 2 || t.Cluster.Known == No && voters.Has(t.Join.Added) && !t.addedMemberRan()
+}
+
+// startAwaited starts that voter, from the member list of the peer.
+func (t *turn) startAwaited(v *verdict, p *Peer) {
+	listed, seen := *t, *t.Observation
+	seen.Cluster.Members, listed.Observation = p.Members, &seen
+	minor, unfit := listed.joinMinor(p, true)
+	if unfit != "" {
+		v.why = unfit
+		v.report(JoinBlocked, unfit)
+		return
+	}
+	v.why = "the cluster has no quorum without the voter that was added for this instance: starting etcd"
+	listed.startEmpty(v, minor)
 }
 
 // reportOtherGroup says that this instance joins the cluster of another auto-scaling group. An operator moves the cluster, or has given both groups the
@@ -277,7 +310,8 @@ const quickRestore = 3 * time.Second
 func (t *turn) missedPublishAck() bool {
 	me := t.ownMember()
 	since := t.Local().Restored
-	return me != nil && me.Learner && !since.IsZero() && since.Sub(t.Process.Started) <= quickRestore && t.Now.Sub(since) >= publishAckTimeout
+	learner := me != nil && me.Learner && !t.Disk.Joined // the member list can be older than the promotion
+	return learner && !since.IsZero() && since.Sub(t.Process.Started) <= quickRestore && t.Now.Sub(since) >= publishAckTimeout
 }
 
 // joinStopped handles data whose server ended before its member became a voter.

@@ -123,7 +123,8 @@ func (t *turn) handOver() (verdict, bool) {
 		return t.moveLeadership(v, next), true
 	default:
 		v.why = "instance is being terminated: removing its member"
-		v.commands = []Command{RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated"}}
+		// Only voters in the record can confirm the removal afterwards.
+		v.commands = append(t.recordVoters(), RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated"})
 		return v, true
 	}
 	return v, t.Ending.Shutdown != Yes
@@ -142,9 +143,10 @@ func (t *turn) makeRoom(v *verdict) {
 		if t.Claim.Known == Yes && t.Claim.At.After(t.entered) && !t.Claim.Record.Restore.Review && !t.suspectsFork() {
 			t.updateClaim(v)
 		}
-	case t.Group.Terminated(u.Lock.Owner) == Yes:
-		v.why = fmt.Sprintf("leader: releasing the upgrade lock of %s: instance terminated", u.Lock.Owner)
-		v.commands = append(v.commands, ReleaseUpgradeLock{Lock: u.Lock, Why: "instance terminated"})
+	default:
+		if releasing := t.releaseTerminatedLock(v); releasing != "" {
+			v.why = "leader: " + releasing
+		}
 	}
 }
 

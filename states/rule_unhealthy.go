@@ -50,15 +50,6 @@ func (t *turn) failure(in *Instance, v *verdict) string {
 	return ""
 }
 
-// silentFor returns for how long an instance has neither accepted nor refused a connection.
-func (t *turn) silentFor(instance string) time.Duration {
-	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && !p.Silent.IsZero() })
-	if i < 0 || t.Now.Sub(t.Polled) > 2*slow {
-		return 0
-	}
-	return t.Polled.Sub(t.Peers[i].Silent)
-}
-
 // mayReplace reports whether the cluster can do without an instance. Under the upgrade lock, only
 // its owner is replaced.
 func (t *turn) mayReplace(in *Instance) bool {

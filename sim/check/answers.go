@@ -40,6 +40,17 @@ func (a *answers) note(s sources, err error) {
 	a.failed &^= s
 }
 
+// holdUntil makes the delivery of a command see the present answers. A server is stopped in the delivery, and a source may have asked the same
+// question in the meantime.
+func (a *answers) holdUntil(deliver func()) func() {
+	failed := a.failed
+	return func() {
+		failed, a.failed = a.failed, failed
+		deliver()
+		a.failed = failed
+	}
+}
+
 // knows returns an error if the daemon acts without answers. Each source of ever has answered since the daemon started. Each source of last
 // is read by the command itself, right before it acts, and that did not fail.
 func (d *daemon) knows(what string, ever, last sources) error {
@@ -59,7 +70,9 @@ func knowsBefore(c *Command) error {
 	case startEtcd:
 		switch {
 		case c.start.State == states.ClusterExisting:
-			return d.knows("joins", theMembers, 0)
+			if err := d.knows("joins", theMembers, 0); err != nil && !d.excuses(noLearners, c.startsSecondVoter()) {
+				return err
+			}
 		case c.start.State == states.ClusterNew && d.world.Plan.Claim == "nowhere":
 			return d.knows("forms a cluster", theGroup, 0)
 		case c.start.State == states.ClusterNew:
@@ -85,6 +98,15 @@ func knowsBefore(c *Command) error {
 		return d.knows("revokes "+c.address, theGroup|theMembers, 0)
 	}
 	return nil
+}
+
+// startsSecondVoter reports whether the cluster has two voters, so that no member list can be read through quorum before this start.
+func (c *Command) startsSecondVoter() bool {
+	if c.served() == nil {
+		return false
+	}
+	voters, _, _ := c.served().Voters()
+	return voters == 2 && !c.served().HasQuorum()
 }
 
 // knowsAfter is C8 for commands whose outcome says what they were.

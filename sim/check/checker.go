@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/route53"
+
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
@@ -31,6 +33,8 @@ type Checker struct {
 	goals     goals
 	archived  archived
 
+	failedChanges map[*route53.ChangeResourceRecordSetsInput]*etcdfake.Cluster // which history served when each was sent
+
 	destructions int // of the fake etcd, when the copies were last listed
 	copyBuffer   []dataCopy
 
@@ -43,6 +47,7 @@ func New(w *world.World) *Checker {
 	return &Checker{
 		world: w, daemons: map[*world.Daemon]*daemon{}, instances: map[*world.Node]*instance{},
 		serving: map[uint64]bool{}, disowned: map[uint64]bool{}, outvoted: map[uint64]bool{},
+		failedChanges: map[*route53.ChangeResourceRecordSetsInput]*etcdfake.Cluster{},
 		archived: archived{
 			objects: map[string][]byte{}, folders: map[string]*folder{}, heads: map[string]ledger.Write{},
 			restored: map[uint64]bool{}, flushed: map[string]uint64{},
@@ -64,6 +69,7 @@ type daemon struct {
 	calls   calls
 	join    joinLock
 	started time.Duration // when this daemon was started
+	added   uint64        // the member that etcd has confirmed to it, until it starts a server
 	reached time.Duration // when its own server last answered a request for its status
 
 	sinceExit func() time.Duration // how long ago its server ended, by the clock of its instance

@@ -69,11 +69,9 @@ func (c *Command) run(do func() error) error {
 	c.before.quorums = d.quorums()
 	err := c.check(do)
 	d.check.mutations++
-	if err == nil {
-		d.process.Changed = true
-		if c.lane == "etcd" {
-			d.check.changes++
-		}
+	d.process.Changed = err == nil // a batch ends at its first failure, and a repetition would carry out the rest for the first time
+	if err == nil && c.lane == "etcd" {
+		d.check.changes++
 	}
 	d.world.Note(c.name)
 	if d.world.Trace.On() {

@@ -102,32 +102,60 @@ func (c *Checker) BeyondRecovery() string {
 	return why
 }
 
+// remains is what faults have left of a cluster.
+type remains struct {
+	voters, left     int // left have their data
+	alive            int // members whose instances are not terminated
+	unhealthy, empty int // those of them that hang and are marked unhealthy, and those without data
+}
+
+func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
+	w := c.world
+	for _, m := range cluster.Members() {
+		n := w.Node(m.Key())
+		if n != nil && !n.Terminated || !m.Started() && c.nodeAt(m.Address) != nil { // a member has no name before it has started
+			r.alive++
+		}
+		switch {
+		case n == nil || n.Terminated:
+		case n.Hung && !c.hangsUnnoticed(n):
+			r.unhealthy++
+		case !n.Hung && n.Etcd.DiskState() == states.DiskEmpty:
+			r.empty++
+		}
+		if m.Learner {
+			continue
+		}
+		r.voters++
+		if n != nil && (n.HoldsMember(cluster, m.ID) || n.Keeps(cluster) || isForcedMember(n, cluster)) {
+			r.left++
+		} else if n := c.nodeAt(m.Address); n != nil && (n.HoldsMember(cluster, m.ID) || c.mustStart(n, &m, cluster)) {
+			r.left++
+		}
+	}
+	return r
+}
+
 func (c *Checker) beyondRecovery() (*excuse, string) {
 	w := c.world
 	cluster := w.Served()
 	if cluster == nil {
 		return c.claimLost()
 	}
-	voters, left, alive := 0, 0, 0
-	for _, m := range cluster.Members() {
-		n := w.Node(m.Key())
-		if n != nil && !n.Terminated || !m.Started() && c.nodeAt(m.Address) != nil { // a member has no name before it has started
-			alive++
-		}
-		if m.Learner {
-			continue
-		}
-		voters++
-		if n != nil && (n.HoldsMember(cluster, m.ID) || n.Keeps(cluster) || isForcedMember(n, cluster)) {
-			left++
-		} else if n := c.nodeAt(m.Address); n != nil && n.HoldsMember(cluster, m.ID) {
-			left++
-		}
-	}
+	r := c.remainsOf(cluster)
+	voters, left, alive := r.voters, r.left, r.alive
 	// The daemons must form a new cluster, restore this one, or continue with what is left.
-	renews := w.Plan.Loss == states.NewOnTotalLoss || w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID())
+	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()) && !w.Plan.Old // restored data needs etcd 3.1
+	renews := w.Plan.Loss == states.NewOnTotalLoss || restores
+	if restores && left == 0 && r.unhealthy < states.Quorum(voters) { // a restore does not wait for these
+		alive -= r.unhealthy + r.empty
+	}
 	replaces := left == alive && (left == 0 && renews || left > 0 && w.Plan.Recover > 0)
 	switch {
+	case replaces && left == 0 && c.awaitsRemoval(cluster) && c.reported():
+		return removalUnconfirmed, "no member is left to tell a removed voter that its data is not the last copy"
+	case replaces && left == 0 && c.lostFounders() && c.reported():
+		return foundersTerminated, "faults terminated most instances of the next cluster before it had formed"
 	case replaces && !slices.ContainsFunc(w.Nodes, c.hangsUnnoticed):
 		return nil, ""
 	case replaces && left < states.Quorum(voters):
@@ -140,6 +168,44 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 		return emptyOrDown, "a member was forced, and instances without readable data look like a majority that is down"
 	}
 	return nil, ""
+}
+
+// awaitsRemoval reports whether an instance still has a voter that the cluster has dropped: its server
+// runs, or its data cannot be read. If no member is left to confirm the removal, its daemon must take
+// that data for the last copy.
+func (c *Checker) awaitsRemoval(cluster *etcdfake.Cluster) bool {
+	return slices.ContainsFunc(c.world.Nodes, func(n *world.Node) bool {
+		id, member := n.Etcd.MemberID()
+		runs, disk := id == cluster.ID() && n.Etcd.Running(), n.Etcd.Disk().Inspect()
+		return !n.Terminated && disk.Joined && (runs || disk.State == states.DiskBroken) && !cluster.IsVoter(member)
+	})
+}
+
+// lostFounders reports whether a server waits for a cluster that has never served, and most of whose founders are terminated.
+func (c *Checker) lostFounders() bool {
+	return slices.ContainsFunc(c.world.Nodes, func(n *world.Node) bool {
+		id, _ := n.Etcd.MemberID()
+		cluster := c.world.Etcd.Cluster(id)
+		if !n.Etcd.Running() || cluster == nil || !cluster.Served().IsZero() {
+			return false
+		}
+		left := slices.DeleteFunc(slices.Clone(cluster.Members()), func(m states.Member) bool {
+			founder := c.world.Node(m.Key())
+			return founder != nil && founder.Terminated
+		})
+		return len(left) < states.Quorum(len(cluster.Members()))
+	})
+}
+
+// mustStart reports whether a voter has never started, and the daemon of its instance can do that: it is the second
+// voter, or the daemon knows that it was added. Before etcd 3.4 a new member votes at once, so the quorum can depend on it.
+func (c *Checker) mustStart(n *world.Node, m *states.Member, cluster *etcdfake.Cluster) bool {
+	d := c.daemons[n.Daemon]
+	if d == nil || n.Hung || n.Daemon.Agent == nil || m.Started() || n.Etcd.DiskState() != states.DiskEmpty {
+		return false
+	}
+	voters, _, _ := cluster.Voters()
+	return voters == 2 || d.added == m.ID
 }
 
 // hangsUnnoticed reports whether an instance hangs, and its group takes it for healthy.
@@ -180,11 +246,21 @@ func (c *Checker) claimLost() (*excuse, string) {
 		return lostBeforeForming, "every instance hangs, so no daemon runs"
 	}
 	for _, n := range c.world.Nodes {
+		if c.hangsUnnoticed(n) && !c.world.Plan.Hook && c.isReported(states.BootstrapBlocked) { // the launching hook would end it
+			return hungMayBeMember, "no cluster has formed, and an instance hangs that its group takes for healthy"
+		}
 		if n.Terminated || n.DataDamaged || n.DiskLost || n.Etcd.SetAsideCopies() > 0 {
 			return lostBeforeForming, "faults terminated instances or destroyed their data before the cluster had formed"
 		}
 	}
 	return nil, ""
+}
+
+// isReported reports whether a daemon's last decision has a report with this code.
+func (c *Checker) isReported(code states.Code) bool {
+	return slices.ContainsFunc(c.world.Running(), func(n *world.Node) bool {
+		return slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool { return r.Code == code })
+	})
 }
 
 // watchLoss watches daemons whose cluster has lost its data.
@@ -215,12 +291,14 @@ func leavesLossAlone(q *Quiet) error {
 	if q.lost == nil || q.lost.HasQuorum() { // then a server was only slow to come back
 		return nil
 	}
-	remains := func(n *world.Node) bool {
+	restores := q.world.Plan.Loss == states.RestoreOnTotalLoss
+	survives := func(n *world.Node) bool {
 		id, _ := n.Etcd.MemberID()
-		return id == q.lost.ID() && !n.Terminated && voterOf(n, q.lost) != nil
+		isVoter := id == q.lost.ID() && !n.Terminated && voterOf(n, q.lost) != nil
+		return isVoter && (!restores || !q.check.failsInMinority(n, q.lost))
 	}
 	halts := q.world.Plan.Loss == states.HaltOnTotalLoss && q.check.unclosed == q.before.unclosed // no daemon can know that the cluster of an open claim has served
-	replaceable := !halts && !slices.ContainsFunc(q.world.Nodes, remains)
+	replaceable := !halts && !slices.ContainsFunc(q.world.Nodes, survives)
 	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) {
 		return err
 	}
@@ -234,16 +312,16 @@ func (q *Quiet) changedAfterLoss() error {
 		return fmt.Errorf(lost+"%d changes were made in %s", changes, lossWatch)
 	case len(q.check.serving) != q.before.clusters:
 		return fmt.Errorf(lost + "a new cluster was formed")
-	case !q.reported():
+	case !q.check.reported():
 		return fmt.Errorf(lost + "no daemon reports it")
 	}
 	return nil
 }
 
 // reported reports whether a daemon reports something, if any daemon runs.
-func (q *Quiet) reported() bool {
+func (c *Checker) reported() bool {
 	runs := false
-	for _, n := range q.world.Nodes {
+	for _, n := range c.world.Nodes {
 		if n.Daemon.Agent != nil && n.Daemon.Agent.State() != states.Leaving {
 			runs = true
 			if n.Daemon.Reports {

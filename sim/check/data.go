@@ -60,7 +60,7 @@ func (c *Checker) downForLong(n *world.Node) bool {
 func (c *Checker) failsInMinority(n *world.Node, cluster *etcdfake.Cluster) bool {
 	in, _ := c.world.Cloud.Instance(n.ID)
 	voters, _, holders := cluster.Voters()
-	return (n.Hung || n.Daemon.Paused || !n.Etcd.Running()) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
+	return (n.Hung || n.Etcd.Hangs() || n.Daemon.Paused || !n.Etcd.Running()) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
 }
 
 // wasDroppedByForce reports whether a cluster has no quorum left, and its last forced history lacks an instance.

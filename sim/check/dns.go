@@ -19,7 +19,7 @@ func publishesVoters(c *Command) error {
 	}
 	for _, address := range c.records {
 		known := false
-		for _, m := range c.served().Members() {
+		for _, m := range c.before.members {
 			known = known || !m.Learner && m.Address == address
 		}
 		if at, ok := d.world.History.Removals[address]; ok && !known {

@@ -8,13 +8,13 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// wasJustRemoved reports whether the member of the daemon was healthy until it was removed, so
-// recently that the daemon cannot know it.
-func (c *Command) wasJustRemoved() bool {
+// wasJustRemoved reports whether the member of an instance was healthy until it was removed, so
+// recently that the daemon of the command cannot know it.
+func (c *Command) wasJustRemoved(n *world.Node) bool {
 	d := c.daemon
-	listed := c.served() == nil || slices.ContainsFunc(c.served().Members(), func(m states.Member) bool { return m.Address == d.node.Address })
-	at, removed := d.world.History.Removals[d.node.Address]
-	return !listed && removed && d.check.instance(d.node).healthy && d.world.Now-d.process.Slept-at <= healthAge
+	listed := c.served() == nil || slices.ContainsFunc(c.served().Members(), func(m states.Member) bool { return m.Address == n.Address })
+	at, removed := d.world.History.Removals[n.Address]
+	return !listed && removed && !n.Terminated && d.check.instance(n).healthy && d.world.Now-d.process.Slept-at <= healthAge
 }
 
 // completesHookInTime is C11. Auto Scaling, which replaces one instance after the other, continues at this moment. A server that does not
@@ -25,13 +25,19 @@ func completesHookInTime(c *Command) error {
 	}
 	n, d := c.daemon.node, c.daemon
 	voter := voterOf(n, c.served()) != nil
+	if c.outcome == "ABANDON" && n.Etcd.DiskState() == states.DiskEmpty {
+		voter = false // the vote was lost with the data
+	}
 	switch {
-	case c.hook == world.LaunchingHook && (c.outcome == "CONTINUE") != voter && !d.excuses(removedJustNow, c.wasJustRemoved()):
+	case c.hook == world.LaunchingHook && (c.outcome == "CONTINUE") != voter && !d.excuses(removedJustNow, c.wasJustRemoved(n)):
 		return fmt.Errorf("%s completes the launch with %s, but is a voter: %v", n, c.outcome, voter)
 	case c.hook == world.TerminatingHook && n.Etcd.Running() && !d.excuses(clusterEndsWithGroup, d.endsWithGroup()) && !d.excuses(secondDaemon, n.Second != nil && d.process.Slept > 0):
 		return fmt.Errorf("%s completes the termination while its server runs", n)
 	case c.hook == world.TerminatingHook && voter && d.flushes() && !n.Etcd.Running():
-		revision := d.check.lacks(n)
+		revision, readable := d.check.lacks(n)
+		if d.excuses(nothingToArchive, !readable) {
+			return nil
+		}
 		if revision == 0 {
 			d.check.archived.flushed[n.ID], _ = n.Etcd.MemberID()
 		} else if !d.excuses(noTimeToArchive, d.isOutOfTime()) {

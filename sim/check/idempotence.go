@@ -128,6 +128,8 @@ func (e executor) Execute(commands []states.Command) {
 func (c *Checker) Work(p *world.Daemon, work func(context.Context) func()) (deliver func()) {
 	p.Changed = false
 	deliver = work(context.Background())
-	c.daemons[p].repeat("a command", func() { work(context.Background()) })
+	d := c.daemons[p]
+	deliver = d.answers.holdUntil(deliver)
+	d.repeat("a command", func() { work(context.Background()) })
 	return deliver
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archiver"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -42,7 +43,7 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 		return err
 	})
 	if err == nil {
-		d.process.Adopted = false
+		d.process.Adopted, d.added = false, 0
 		if n.DiskLost && !n.Etcd.Disk().Inspect().Minor.Known() { // the disk was lost between the record and the start
 			n.RanBefore, n.RecordDamaged = s.Minor, true
 		}
@@ -168,6 +169,9 @@ func (p checkedEtcd) AddMember(ctx context.Context, endpoints []string, peerURL 
 	err = c.run(func() error { id, err = p.Etcd.AddMember(ctx, endpoints, peerURL, learner); return err })
 	if err != nil && c.added() {
 		d.world.Reached(result.AddAnswerLost)
+	}
+	if err == nil {
+		d.added = id
 	}
 	d.node.DiskLost = d.node.DiskLost && err != nil // from now on it is a new member
 	return id, err
@@ -370,16 +374,18 @@ func (c *Checker) Answered(call awsfake.Call, err error) {
 		return
 	}
 	c.mutations++
-	if c.world.Acting != nil && err == nil {
-		c.world.Acting.Changed = true
-		c.changes++
+	if c.world.Acting != nil {
+		c.world.Acting.Changed = err == nil
+		if err == nil {
+			c.changes++
+		}
 	}
 	if c.world.Trace.On() {
 		c.world.Trace.Effect(d.node, "dns", call.Action, err)
 	}
 	if in, ok := call.Input.(*route53.ChangeResourceRecordSetsInput); ok {
 		c.zoneGoals(in, err)
-		d.published(call.Action, in)
+		d.published(call.Action, in, c.servedWhenSent(in, &call, err))
 	}
 }
 
@@ -397,13 +403,29 @@ func (d *daemon) called(action string, err error) {
 	}
 }
 
+// servedWhenSent returns the history that a change of the zone was sent for. One that has failed can
+// take effect later, when another history is the cluster.
+func (c *Checker) servedWhenSent(in *route53.ChangeResourceRecordSetsInput, call *awsfake.Call, err error) *etcdfake.Cluster {
+	if sent, ok := c.failedChanges[in]; ok && call.Late {
+		return sent
+	}
+	served := c.world.Served()
+	if err != nil {
+		c.failedChanges[in] = served
+	}
+	return served
+}
+
 // published asks the checks about each address record that is written.
-func (d *daemon) published(action string, in *route53.ChangeResourceRecordSetsInput) {
+func (d *daemon) published(action string, in *route53.ChangeResourceRecordSetsInput, served *etcdfake.Cluster) {
 	for _, change := range in.ChangeBatch.Changes {
 		if change.Action == r53types.ChangeActionDelete || change.ResourceRecordSet.Type != r53types.RRTypeA {
 			continue
 		}
 		c := &Command{daemon: d, name: action, records: []string{}}
+		if served != nil {
+			c.before.members = served.Members()
+		}
 		if d.world.Acting == d.process {
 			c.before.slept = d.process.Slept
 		}

@@ -111,10 +111,22 @@ func replacesOnlyUnhealthy(c *Command) error {
 			}
 		}
 	}
-	if need := states.Quorum(voters); healthy < need && !d.excuses(otherFailedJustNow, healthy+recently >= need) && !d.wasPaused() {
+	left := c.leftJustNow()
+	hadQuorum := healthy+recently+left >= states.Quorum(voters+left) || healthy+recently >= states.Quorum(voters)
+	if healthy < states.Quorum(voters) && !d.excuses(otherFailedJustNow, hadQuorum) && !d.wasPaused() {
 		return fmt.Errorf("%s replaces %s, although only %d others of %d voters are healthy", d.node, c.instance, healthy, voters)
 	}
 	return nil
+}
+
+// leftJustNow counts the voters that were healthy until they left the cluster, so recently that the daemon cannot know it.
+func (c *Command) leftJustNow() (count int) {
+	for _, n := range c.daemon.world.Nodes {
+		if c.wasJustRemoved(n) {
+			count++
+		}
+	}
+	return count
 }
 
 // replaces reports whether the command replaces an instance.

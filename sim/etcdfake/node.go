@@ -131,6 +131,9 @@ func (n *Node) FailStarts(reasons ...states.ExitReason) { n.fails = append(n.fai
 // Running reports whether a process exists, listening or not.
 func (n *Node) Running() bool { return n.proc != nil }
 
+// Hangs reports whether the process accepts connections and does nothing else.
+func (n *Node) Hangs() bool { return n.proc != nil && n.proc.hung }
+
 // MemberID is the member that the data directory belongs to, and the cluster; zero if it is empty or broken.
 func (n *Node) MemberID() (cluster, member uint64) {
 	if n.disk.state != states.DiskMember {

@@ -10,8 +10,8 @@ import (
 
 // Served is the newest cluster that has ever served; nil if none has. If its data is gone and an older
 // one serves again, it is that one. If somebody has forced one of its members to be a cluster of its
-// own, and the others have no majority of the data any more, it is that one. If no history has data
-// left, it is the one that clients wrote to last.
+// own, and the others have no majority of the data any more, it is that one, and of several the
+// one with most voters. If no history has data left, it is the one that clients wrote to last.
 func (w *World) Served() *etcdfake.Cluster {
 	var last *etcdfake.Cluster
 	for _, c := range slices.Backward(w.Etcd.Clusters()) {
@@ -26,15 +26,21 @@ func (w *World) Served() *etcdfake.Cluster {
 	if last == nil {
 		return nil
 	}
-	for _, c := range last.Forks() {
-		if w.holdsMost(c) {
-			return c
-		}
+	if w.holdsMost(last) {
+		return last
+	}
+	if held := slices.DeleteFunc(last.Forks()[1:], func(c *etcdfake.Cluster) bool { return !w.holdsMost(c) }); len(held) > 0 {
+		return slices.MaxFunc(held, func(a, b *etcdfake.Cluster) int { return cmp.Compare(countVoters(a), countVoters(b)) })
 	}
 	if c := cmp.Or(last.Forced(), w.forcedOnDisk(last)); c != nil || w.holds(last) {
 		return cmp.Or(c, last)
 	}
 	return slices.MaxFunc(last.Forks(), func(a, b *etcdfake.Cluster) int { return a.LastWrite().Compare(b.LastWrite()) })
+}
+
+func countVoters(c *etcdfake.Cluster) int {
+	voters, _, _ := c.Voters()
+	return voters
 }
 
 // forcedOnDisk returns the newest forced history whose forced member still has its data, although it
