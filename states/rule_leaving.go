@@ -91,7 +91,9 @@ func (t *turn) newServerUnproven() bool {
 // it keeps serving until the instance is terminated or the daemon is asked to stop, because stopping earlier has no
 // benefit.
 func (t *turn) handOver() (verdict, bool) {
-	v := verdict{needs: Needs{Group: medium, Cluster: fast, Wide: true}}
+	// Only voters in the record can confirm the removal. And the next daemon would take those that have
+	// left since for a sign that the server was forced.
+	v := verdict{needs: Needs{Group: medium, Cluster: fast, Wide: true}, commands: t.recordVoters()}
 	local := t.Local()
 	me, listed := t.Cluster.Member(local.MemberID)
 	next := t.successor(local.MemberID)
@@ -112,7 +114,6 @@ func (t *turn) handOver() (verdict, bool) {
 	case !me.Learner && !t.Cluster.canRemove(me.ID):
 		v.why = "instance is being terminated, but the other members have no quorum without it: keeping etcd running"
 		v.report(TerminationUnsafe, v.why)
-		v.commands = t.recordVoters() // else the next daemon takes the voters that have left for a sign that the server was forced
 		if local.Leader == me.ID {
 			t.makeRoom(&v)
 		}
@@ -123,8 +124,7 @@ func (t *turn) handOver() (verdict, bool) {
 		return t.moveLeadership(v, next), true
 	default:
 		v.why = "instance is being terminated: removing its member"
-		// Only voters in the record can confirm the removal afterwards.
-		v.commands = append(t.recordVoters(), RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated"})
+		v.commands = append(v.commands, RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated"})
 		return v, true
 	}
 	return v, t.Ending.Shutdown != Yes
@@ -152,7 +152,7 @@ func (t *turn) makeRoom(v *verdict) {
 
 func (t *turn) moveLeadership(v verdict, next *Member) verdict {
 	v.why = fmt.Sprintf("instance is being terminated: moving leadership to %s", next.Key())
-	v.commands = []Command{MoveLeader{To: next.ID}}
+	v.commands = append(v.commands, MoveLeader{To: next.ID})
 	return v
 }
 
