@@ -183,7 +183,8 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 	group := t.groupVoters()
 	if t.Disk.State == DiskEmpty { // it may be new, and then no quorum needs it
 		group = slices.DeleteFunc(group, func(v Voter) bool { return v.Instance == t.Self.ID })
-		for _, v := range votersIn(t.Cluster.Members) { // one that leaves the group stays until this instance has joined
+		// A voter that is leaving the group still counts: it waits for this instance to join.
+		for _, v := range votersIn(t.Cluster.Members) {
 			if in, _ := t.Group.Instance(v.Instance); !in.InGroup && in.State == InstanceRunning {
 				group = append(group, v)
 			}

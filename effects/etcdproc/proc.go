@@ -85,8 +85,8 @@ func bootID() string {
 // execWait is how long the kernel may take to load a program.
 const execWait = 5 * time.Second
 
-// commandLine returns the arguments of a process; a zombie has none. During an exec the kernel shows the new program before its arguments
-// (fs/binfmt_elf.c create_elf_tables), so it waits for those of a process that has a program.
+// commandLine returns the arguments of a process; a zombie has none. A process that has a program and no
+// arguments is in an exec (fs/binfmt_elf.c create_elf_tables), and commandLine waits until that has ended.
 func commandLine(pid int) []string {
 	for start := time.Now(); time.Since(start) < execWait; time.Sleep(time.Millisecond) {
 		if data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil && len(data) > 0 {

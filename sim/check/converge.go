@@ -145,16 +145,16 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	r := c.remainsOf(cluster)
 	voters, left, alive := r.voters, r.left, r.alive
 	// The daemons must form a new cluster, restore this one, or continue with what is left.
-	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()) && !w.Plan.Old // restored data needs etcd 3.1
+	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID())
 	renews := w.Plan.Loss == states.NewOnTotalLoss || restores
 	if restores && left == 0 && r.unhealthy < states.Quorum(voters) { // a restore does not wait for these
 		alive -= r.unhealthy + r.empty
 	}
 	replaces := left == alive && (left == 0 && renews || left > 0 && w.Plan.Recover > 0)
 	switch {
-	case replaces && left == 0 && c.awaitsRemoval(cluster) && c.reported():
+	case replaces && left == 0 && c.awaitsRemoval(cluster) && c.isReported(states.QuorumLost, states.BootstrapBlocked):
 		return removalUnconfirmed, "no member is left to tell a removed voter that its data is not the last copy"
-	case replaces && left == 0 && c.lostFounders() && c.reported():
+	case replaces && left == 0 && c.lostFounders() && c.isReported(states.BootstrapStuck):
 		return foundersTerminated, "faults terminated most instances of the next cluster before it had formed"
 	case replaces && !slices.ContainsFunc(w.Nodes, c.hangsUnnoticed):
 		return nil, ""
@@ -256,10 +256,10 @@ func (c *Checker) claimLost() (*excuse, string) {
 	return nil, ""
 }
 
-// isReported reports whether a daemon's last decision has a report with this code.
-func (c *Checker) isReported(code states.Code) bool {
+// isReported reports whether a daemon's last decision has a report with one of these codes.
+func (c *Checker) isReported(codes ...states.Code) bool {
 	return slices.ContainsFunc(c.world.Running(), func(n *world.Node) bool {
-		return slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool { return r.Code == code })
+		return slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool { return slices.Contains(codes, r.Code) })
 	})
 }
 
