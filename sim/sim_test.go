@@ -125,6 +125,7 @@ func TestRun_RestoresTheCluster(t *testing.T) {
 		p := fault.Alone(seed, []plan.Kind{fault.AllEnd, fault.ToZero}[seed%2])
 		p.Archive = plan.Span(15 * time.Second)
 		p.Loss = states.RestoreOnTotalLoss
+		p.Claim = []string{"route53", "s3"}[seed/2%2]
 		r := Run(world.Options{Plan: &p})
 		if r.Violation != nil {
 			t.Fatalf("%s\n%v", p, r.Violation)
