@@ -11,7 +11,7 @@ type Archive struct {
 	Revision   int64     // the newest that is in the archive
 	Complete   time.Time // the archive contains everything that was written before; zero until that is known
 	Error      string    // why it falls behind
-	Finished   bool      // the archive contains everything that the stopped server of this instance has
+	Finished   bool      // the archive contains everything that the stopped server of this instance had at Started
 	Old        int64     // the revision of a full snapshot that is old enough to compact the cluster up to it; 0 if there is none
 
 	Restoring    string // what the restore of data to this instance does now; empty if none runs

@@ -43,7 +43,8 @@ func (t *turn) archivesLast() bool {
 // archive lacks.
 func (t *turn) hasUnarchivedWrites() bool {
 	stopped := t.Process.Running == No && t.Disk.State == DiskMember
-	return t.Archive.Configured && !t.Archive.Finished && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == ended)
+	archived := t.Archive.Finished && !t.Archive.Started.Before(t.Process.Exited) // else a server has run since
+	return t.Archive.Configured && !archived && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == ended)
 }
 
 // mayEndWithGroup reports whether a member that has not left its cluster is being terminated, and the
