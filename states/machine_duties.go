@@ -28,7 +28,7 @@ var duties = []duty{
 	{do: (*turn).readClaim},
 	{(*turn).recoverCluster, []State{Running, Upgrading}},
 	{(*turn).listSelfInClaim, []State{Running, Upgrading}},
-	{(*turn).unlistSelfInClaim, []State{Discovering}},
+	{(*turn).unlistSelfInClaim, []State{Discovering, Bootstrapping}},
 	{(*turn).updateIngress, beforeLeaving},
 	{(*turn).reviewData, []State{Running, LeadingHousekeeping, Leaving}},
 	{(*turn).noteEarlierData, []State{LeadingHousekeeping}},

@@ -47,6 +47,19 @@ func (t *turn) bootstrapDue() (string, bool) {
 	}
 }
 
+// hasLostFirstStart reports whether the empty disk has had a server that may have voted. If the record
+// beside the data still exists, nothing was lost: the server ended before it had a log.
+func (t *turn) hasLostFirstStart() bool {
+	return !t.Process.Started.IsZero() && t.mayHaveVoted() && t.Disk.Name == ""
+}
+
+// blocksFounding reports whether this instance cannot start from the pending claim again, and the other
+// founders that are not terminated are no majority. Then the claim is open for nobody.
+func (t *turn) blocksFounding() bool {
+	mayStart := func(v Voter) bool { return v.Instance != t.Self.ID && t.Group.Terminated(v.Instance) != Yes }
+	return t.inPendingClaim() && (t.hasLostFirstStart() || t.Disk.SetAside) && !t.Claim.Record.voters().IsQuorum(mayStart)
+}
+
 // bootstrapDueWithoutClaim decides without a record of earlier clusters. A cluster that has lost
 // its quorum, and whose last server is just being restarted, looks as if there were none. So it
 // waits for such a server.

@@ -40,9 +40,7 @@ func (t *turn) bootstrap() verdict {
 	}
 	v := verdict{why: fmt.Sprintf("forming the cluster with the %d members of the claim", len(record.Members)), needs: needs}
 	minor := cmp.Or(record.Minor, t.Wanted)
-	// If the record beside the data still exists, the empty directory is no loss: the server ended before it had a log,
-	// and so before it could vote.
-	lost := !t.Process.Started.IsZero() && t.mayHaveVoted() && t.Disk.Name == ""
+	lost := t.hasLostFirstStart()
 	switch {
 	case lost && len(record.Members) > 1:
 		// This member may have voted. The other instances can form the cluster without it, and then it joins.

@@ -37,14 +37,16 @@ func (t *turn) listSelfInClaim(v *verdict) {
 
 // unlistSelfInClaim takes an instance without data off the claim, once no server has answered for a
 // while. No other instance can see that its disk is empty, so two such instances would wait for each
-// other forever, instead of restoring the cluster.
+// other forever, instead of restoring the cluster. That closes a claim which the leader has left open.
 func (t *turn) unlistSelfInClaim(v *verdict) {
 	old := &t.Claim.Record
-	listed := t.Claim.Exists == Yes && old.State == ClaimFormed && old.Has(t.Self.ID) && len(old.Members) > 1
-	if !listed || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.restoresAfterLoss() || t.waitsForMembers(reportAfter) || t.silentPeer() != "" {
+	listed := t.Claim.Exists == Yes && (old.State == ClaimFormed || t.blocksFounding()) && old.Has(t.Self.ID) && len(old.Members) > 1
+	quiet := t.Now.Sub(later(t.entered, t.LastServer)) >= reportAfter && t.silentPeer() == ""
+	if !listed || !quiet || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.restoresAfterLoss() {
 		return
 	}
 	want := *old
+	want.State, want.ClusterID, want.Minor = ClaimFormed, old.Cluster(t.PeerTLS, t.PeerPort), MinorVersion{}
 	want.Members = slices.DeleteFunc(slices.Clone(old.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
 }
