@@ -3,6 +3,7 @@ package states
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // watchForks makes this member give way if other servers are the cluster. It looks for them at once
@@ -36,11 +37,25 @@ func (t *turn) watchForks(v *verdict) {
 		if t.Archive.Configured { // their disks may be unreadable by now
 			text += "; so may the archive"
 		}
+		if missing := t.missingInstances(); len(missing) > 0 { // one that hangs cannot report its data itself
+			text += "; missing: " + strings.Join(missing, ", ")
+		}
 		v.report(DataSwapped, text)
 	}
 	if t.hasRival() {
 		v.forked = t.Now
 	}
+}
+
+// missingInstances returns the voters of the record and the claim that may be outside the member list.
+func (t *turn) missingInstances() (ids []string) {
+	for _, v := range append(t.recordedVoters(), t.claimedVoters()...) {
+		if t.isElsewhere(v) {
+			ids = append(ids, v.Instance)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // lacksInstance reports whether a running instance of the group is not in the member list of a

@@ -88,7 +88,7 @@ func keptLastCopy(c *Command) error {
 }
 
 // reportsMissingWrites is S13. Each write that the cluster lacks must be in a copy that is reported:
-// one on an instance by that instance, and one in the archive by any.
+// one on an instance by that instance, or by name if it hangs, and one in the archive by any.
 func reportsMissingWrites(q *Quiet) error {
 	cluster, book := q.world.Served(), &q.world.Ledger
 	if cluster == nil || !cluster.HasQuorum() {
@@ -117,10 +117,12 @@ func (q *Quiet) reports(d dataCopy) bool {
 	}
 	isHistory := q.check.archived.folders[d.object] != nil // a copy of an instance's data needs data_kept
 	return slices.ContainsFunc(q.world.Running(), func(n *world.Node) bool {
-		says := slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool {
-			namesArchive := r.Code == states.DataSwapped && strings.Contains(r.Text, "the archive")
-			return slices.Contains(codes, r.Code) || isHistory && namesArchive
+		return slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool {
+			names := func(place string) bool { return r.Code == states.DataSwapped && strings.Contains(r.Text, place) }
+			if d.node != nil && d.node != n {
+				return d.node.Hung && names(d.node.ID)
+			}
+			return slices.Contains(codes, r.Code) || isHistory && names("the archive")
 		})
-		return says && (d.node == nil || d.node == n)
 	})
 }
