@@ -119,7 +119,8 @@ func (c *Checker) causedByFaults(i etcdfake.Incident) bool {
 // majorityHeld is the cluster whose majority of the data this instance is needed for; 0 if there is none.
 func (d *daemon) majorityHeld() uint64 {
 	disk := d.node.Etcd.Disk().Inspect()
-	own := disk.Name == "" || disk.Name == d.node.ID // else it is a copy of another instance's data
+	isOwn := func(name string) bool { return name == "" || name == d.node.ID }
+	own := isOwn(disk.Name) && isOwn(disk.MarkedBy) // else it is a copy of another instance's data
 	if !own || disk.State != states.DiskMember || !d.node.Etcd.Holds() {
 		return 0
 	}
