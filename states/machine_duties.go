@@ -32,6 +32,7 @@ var duties = []duty{
 	{(*turn).updateIngress, beforeLeaving},
 	{(*turn).reviewData, []State{Running, LeadingHousekeeping, Leaving}},
 	{(*turn).noteEarlierData, []State{LeadingHousekeeping}},
+	{(*turn).reportFailedClaim, []State{Bootstrapping, Running}},
 	{do: (*turn).reportKept},
 	{do: (*turn).reportWarning},
 	{do: (*turn).reportSettings},

@@ -70,11 +70,14 @@ func (t *turn) bootstrapRunning() verdict {
 			return move(Serving, "the cluster is serving")
 		}
 	}
-	v := verdict{why: "waiting for a majority of the new members", needs: Needs{Cluster: fast, Group: slow}}
-	if t.claimFailed() {
+	return verdict{why: "waiting for a majority of the new members", needs: Needs{Cluster: fast, Group: slow}}
+}
+
+// reportFailedClaim reports a founder that waits in vain. After a restart of its server or its daemon it is in Running.
+func (t *turn) reportFailedClaim(v *verdict) {
+	if t.Process.Running == Yes && t.claimFailed() {
 		v.report(BootstrapStuck, tooFewLeft+": terminate this instance as well, so that the group can start over")
 	}
-	return v
 }
 
 // claimToFollow returns the record to start with, or the command that creates one, or neither. The string is the
