@@ -30,7 +30,7 @@ func (t *turn) removeTerminated(v *verdict) (why string) {
 	return ""
 }
 
-// releaseTerminatedLock releases the upgrade lock if its owner is terminated, and returns what it does.
+// releaseTerminatedLock releases the upgrade lock if its owner is terminated, and returns the reason for the verdict.
 func (t *turn) releaseTerminatedLock(v *verdict) string {
 	u := &t.Cluster.Upgrade
 	if u.Known != Yes || u.Lock.Owner == "" || t.Group.Terminated(u.Lock.Owner) != Yes {

@@ -54,7 +54,7 @@ func (t *turn) hasLostFirstStart() bool {
 }
 
 // blocksFounding reports whether this instance cannot start from the pending claim again, and the other
-// founders that are not terminated are no majority. Then the claim is open for nobody.
+// founders that are not terminated are no majority. Then the claim cannot form a cluster.
 func (t *turn) blocksFounding() bool {
 	mayStart := func(v Voter) bool { return v.Instance != t.Self.ID && t.Group.Terminated(v.Instance) != Yes }
 	return t.inPendingClaim() && (t.hasLostFirstStart() || t.Disk.SetAside) && !t.Claim.Record.voters().IsQuorum(mayStart)

@@ -26,7 +26,7 @@ func (t *turn) silentPeer() string {
 	return ""
 }
 
-// mustAnswer reports whether a new cluster waits for an instance.
+// mustAnswer reports whether an instance is a running peer that the group considers healthy.
 func (t *turn) mustAnswer(in *Instance) bool {
 	return in.InGroup && !in.Unhealthy && in.State == InstanceRunning && in.ID != t.Self.ID
 }

@@ -73,7 +73,7 @@ func (t *turn) bootstrapRunning() verdict {
 	return verdict{why: "waiting for a majority of the new members", needs: Needs{Cluster: fast, Group: slow}}
 }
 
-// reportFailedClaim reports a founder that waits in vain. After a restart of its server or its daemon it is in Running.
+// reportFailedClaim reports a founder whose claim cannot form a cluster. After a restart it is in Running.
 func (t *turn) reportFailedClaim(v *verdict) {
 	if t.Process.Running == Yes && t.claimFailed() {
 		v.report(BootstrapStuck, tooFewLeft+": terminate this instance as well, so that the group can start over")

@@ -17,7 +17,7 @@ func (t *turn) replaceUnhealthy(v *verdict) {
 	}
 	for i := range t.Group.Instances {
 		in := &t.Group.Instances[i]
-		if !in.InGroup || in.Unhealthy || in.State != InstanceRunning || in.ID == t.Self.ID {
+		if !t.mustAnswer(in) {
 			continue
 		}
 		if why := t.failure(in, v); why != "" && t.mayReplace(in) {

@@ -104,9 +104,11 @@ func (c *Checker) BeyondRecovery() string {
 
 // remains is what faults have left of a cluster.
 type remains struct {
-	voters, left     int // left have their data
-	alive            int // members whose instances are not terminated
-	unhealthy, empty int // those of them that hang and are marked unhealthy, and those without data
+	voters    int
+	left      int // voters that have their data
+	alive     int // members whose instances are not terminated
+	unhealthy int // alive members that hang and are marked unhealthy
+	empty     int // alive members with an empty disk
 }
 
 func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
@@ -312,16 +314,16 @@ func (q *Quiet) changedAfterLoss() error {
 		return fmt.Errorf(lost+"%d changes were made in %s", changes, lossWatch)
 	case len(q.check.serving) != q.before.clusters:
 		return fmt.Errorf(lost + "a new cluster was formed")
-	case !q.check.reported():
+	case !q.reported():
 		return fmt.Errorf(lost + "no daemon reports it")
 	}
 	return nil
 }
 
 // reported reports whether a daemon reports something, if any daemon runs.
-func (c *Checker) reported() bool {
+func (q *Quiet) reported() bool {
 	runs := false
-	for _, n := range c.world.Nodes {
+	for _, n := range q.world.Nodes {
 		if n.Daemon.Agent != nil && n.Daemon.Agent.State() != states.Leaving {
 			runs = true
 			if n.Daemon.Reports {
