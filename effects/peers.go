@@ -16,7 +16,7 @@ const pollGap = 10 * time.Second
 // askPeers asks the other instances of the group on their peer port, where etcd answers without quorum.
 func (e *Effects) askPeers() task {
 	at := e.Now()
-	var peers []states.Peer
+	peers := make([]states.Peer, 0, len(e.facts.Group.Instances))
 	for i := range e.facts.Group.Instances {
 		in := &e.facts.Group.Instances[i]
 		if address := e.addressOf(in); in.ID != e.facts.Self.ID && address != "" {

@@ -1,9 +1,6 @@
 package states
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Trust is which authority keys a server trusts: the beginnings of their IDs, with spaces between them. The first key has signed the certificates of the server.
 // It is empty without an authority key, and while it is unknown.
@@ -14,8 +11,13 @@ type Trust string
 
 // Accepts reports whether a server accepts the certificates of another.
 func (a Trust) Accepts(b Trust) bool {
-	keys := strings.Fields(string(b))
-	return len(keys) > 0 && slices.Contains(strings.Fields(string(a)), keys[0])
+	signer, _, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
+	for key := range strings.FieldsSeq(string(a)) {
+		if key == signer {
+			return true
+		}
+	}
+	return false
 }
 
 // Connects reports whether two servers can connect to each other. Both sides show a certificate.

@@ -21,10 +21,11 @@ func (t *turn) reportSettings(v *verdict) {
 // reportByHand reports a server that somebody has started on the data of this member, and that listens elsewhere. The
 // daemon adopts it, because the data may be in use, but neither it nor a client can reach it.
 func (t *turn) reportByHand(v *verdict) {
-	p, port := &t.Process, ":"+strconv.Itoa(t.ClientPort)
+	p := &t.Process
 	if p.Running != Yes || p.Clients == "" || t.Self.Address == "" {
 		return
 	}
+	port := ":" + strconv.Itoa(t.ClientPort)
 	for _, host := range []string{t.Self.Address, "0.0.0.0", "[::]"} {
 		if strings.Contains(p.Clients+",", "//"+host+port+",") {
 			return

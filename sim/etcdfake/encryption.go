@@ -50,8 +50,10 @@ func (p *process) admitsTLS(url string, c *client) error {
 		return nil
 	}
 	scheme, _, _ := strings.Cut(url, ":")
+	e := p.encryption()
+	served := scheme == "https" && e.HasCertificates() || scheme == "http" && e.PlainClients()
 	switch {
-	case !slices.ContainsFunc(p.clientURLs(), func(u string) bool { return strings.HasPrefix(u, scheme+":") }):
+	case !served:
 		return fmt.Errorf("%w: tls: %s does not serve %s", errUnreachable, p.node.Address, scheme)
 	case scheme == "https" && !p.accepts(c.node, c.trust):
 		return fmt.Errorf("%w: tls: %s trusts %q", errUnreachable, p.node.Address, p.trust)
