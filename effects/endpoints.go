@@ -30,7 +30,12 @@ func (e *Effects) addEndpoints(members []states.Member) {
 
 // isUnhealthy reports whether the member with that client URL was unhealthy when it was last checked.
 func (e *Effects) isUnhealthy(endpoint string) bool {
-	return slices.ContainsFunc(e.facts.Cluster.Members, func(m states.Member) bool { return m.ClientURL == endpoint && m.Health == states.No })
+	for i := range e.facts.Cluster.Members {
+		if m := &e.facts.Cluster.Members[i]; m.Health == states.No && m.ClientURL == endpoint {
+			return true
+		}
+	}
+	return false
 }
 
 // localFirst returns the endpoints with that of the local server first if it serves, and last if it does not.

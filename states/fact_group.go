@@ -72,19 +72,12 @@ type Group struct {
 
 // Instance finds an instance by the key of a member: its ID or its address.
 func (g *Group) Instance(key string) (Instance, bool) {
-	if !IsInstanceID(key) {
-		i := slices.IndexFunc(g.Instances, func(in Instance) bool { return in.Address == key && key != "" })
-		if i < 0 {
-			return Instance{}, false
+	for i := range g.Instances {
+		if in := &g.Instances[i]; key != "" && (in.ID == key || in.Address == key) {
+			return *in, true
 		}
-		return g.Instances[i], true
 	}
-	id := key
-	i, found := slices.BinarySearchFunc(g.Instances, id, func(i Instance, id string) int { return strings.Compare(i.ID, id) })
-	if !found {
-		return Instance{}, false
-	}
-	return g.Instances[i], true
+	return Instance{}, false
 }
 
 // An instance must be missing from every AWS response for absenceProof, and in absenceReads reads,

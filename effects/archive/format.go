@@ -14,6 +14,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -146,8 +147,7 @@ type body struct {
 	file File
 	size int64
 	sum  hash.Hash
-	zstd *zstd.Encoder
-	open bool // a frame is open
+	zstd *zstd.Encoder // of the open frame; nil if there is none
 }
 
 func newBody(temp func() (File, error)) (*body, error) {
@@ -155,20 +155,30 @@ func newBody(temp func() (File, error)) (*body, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &body{file: file, sum: sha256.New()}
-	// One goroutine and a small window: the daemon shares its instance with etcd.
-	b.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20),
-		zstd.WithLowerEncoderMem(true))
-	return b, err
+	return &body{file: file, sum: sha256.New()}, nil
 }
 
+// encoders are idle. A new one allocates 400 KiB, and most objects are smaller than one KiB.
+var encoders sync.Pool
+
 // Write compresses.
-func (b *body) Write(p []byte) (int, error) {
-	if !b.open {
-		b.zstd.Reset(compressed{b})
-		b.open = true
+func (b *body) Write(p []byte) (n int, err error) {
+	if b.zstd == nil {
+		if b.zstd, err = newEncoder(compressed{b}); err != nil {
+			return 0, err
+		}
 	}
 	return b.zstd.Write(p)
+}
+
+func newEncoder(to io.Writer) (*zstd.Encoder, error) {
+	if idle, ok := encoders.Get().(*zstd.Encoder); ok {
+		idle.Reset(to)
+		return idle, nil
+	}
+	// One goroutine and a small window: the daemon shares its instance with etcd.
+	return zstd.NewWriter(to, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true))
 }
 
 // compressed receives what the encoder of a body writes.
@@ -183,11 +193,12 @@ func (c compressed) Write(p []byte) (int, error) {
 
 // finish closes the frame, and returns the checksum of everything so far.
 func (b *body) finish() (string, error) {
-	if b.open {
-		b.open = false
-		if err := b.zstd.Close(); err != nil {
+	if encoder := b.zstd; encoder != nil {
+		b.zstd = nil
+		if err := encoder.Close(); err != nil {
 			return "", err
 		}
+		encoders.Put(encoder)
 	}
 	return hex.EncodeToString(b.sum.Sum(nil)), nil
 }

@@ -132,7 +132,7 @@ func (r *request) read(after, until int64, each func(Revision) error) (int64, er
 	if after < until && (r.header.First > after+1 || r.header.Gap && r.header.Last > after) {
 		return after, fmt.Errorf("%w: revision %d is missing", ErrDamaged, after+1)
 	}
-	in := bufio.NewReaderSize(r.content, 64<<10)
+	in := bufio.NewReader(r.content)
 	current := Revision{Header: &r.header}
 	hand := func() error {
 		if current.Revision <= after || current.Revision > until {

@@ -51,8 +51,14 @@ func (h History) Keys(revision int64) map[string]Value {
 	if h.restored != nil {
 		maps.Copy(keys, h.restored.Keys)
 	}
-	for i := range h.revisions[:revision-h.Begin()] {
-		Apply(keys, h.revisions[i].Events)
+	seen := map[string]bool{}
+	for _, r := range slices.Backward(h.revisions[:revision-h.Begin()]) { // only the last change of each key is copied
+		for i, e := range slices.Backward(r.Events) {
+			if key := e.GetKv().GetKey(); !seen[string(key)] {
+				seen[string(key)] = true
+				Apply(keys, r.Events[i:i+1])
+			}
+		}
 	}
 	return keys
 }
