@@ -132,7 +132,18 @@ func (t *turn) votersElsewhere() (sets []VoterSet) {
 }
 
 // mayBeElsewhere reports whether a quorum of these voters may be outside the member list.
-func (t *turn) mayBeElsewhere(voters VoterSet) bool { return voters.IsQuorum(t.isElsewhere) }
+// An instance that has joined another history has lost its old vote, but counts for that history.
+func (t *turn) mayBeElsewhere(voters VoterSet) bool {
+	return voters.IsQuorum(func(v Voter) bool { return t.isElsewhere(v) || t.hasJoinedOther(v.Instance) })
+}
+
+// hasJoinedOther reports whether the last list of an instance's server shares no member with the
+// member list.
+func (t *turn) hasJoinedOther(instance string) bool {
+	list := t.lastList(instance)
+	shared := slices.ContainsFunc(list, func(m Member) bool { _, listed := t.Cluster.Member(m.ID); return listed })
+	return len(list) > 0 && !shared && t.Group.gone(instance) == ""
+}
 
 // suspectsFork reports whether the server of this instance may have been forced, while the voters
 // that it knew may still be the cluster. Until that is settled it neither publishes nor archives.

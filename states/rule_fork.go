@@ -42,9 +42,16 @@ func (t *turn) watchForks(v *verdict) {
 		}
 		v.report(DataSwapped, text)
 	}
-	if t.hasRival() {
+	if t.hasRival() && !t.isLearnerOfQuorum() {
 		v.forked = t.Now
 	}
+}
+
+// isLearnerOfQuorum reports whether a list that was read through quorum has this member as a learner.
+// It leaves the decision to its leader: if it gave way, it would join the same leader again.
+func (t *turn) isLearnerOfQuorum() bool {
+	me, listed := t.Cluster.Member(t.Disk.Member)
+	return t.Cluster.Known == Yes && listed && me.Learner
 }
 
 // missingInstances returns the voters of the record and the claim that may be outside the member list.
