@@ -41,6 +41,9 @@ func (c *Checker) Pending() string {
 	if owner := cluster.JoinOwner(); owner != "" {
 		return owner + " holds the join lock"
 	}
+	if c.awaitsFirstSnapshot(cluster) {
+		return "the restored cluster is not archived yet"
+	}
 	if c.world.Cloud.Late() {
 		return "a late request to AWS has not taken effect yet"
 	}
