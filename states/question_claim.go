@@ -32,11 +32,12 @@ func (t *turn) claimIsOutdated() bool {
 func (t *turn) lacksClaim() bool { return t.Claim.Exists == No && t.publishedName() != "" }
 
 // neverFormed reports whether the cluster of the claim never served, as far as known: its leader
-// would have closed the claim and published the cluster within seconds. A claim that replaces a
-// cluster stands for the data of that one.
+// would have closed the claim, published the cluster and archived it within seconds. A claim that
+// replaces a cluster stands for the data of that one.
 func (t *turn) neverFormed() bool {
 	r := &t.Claim.Record
-	return r.State == ClaimPending && r.Restore.Cluster == 0 && len(r.Replaced) == 0 && t.publishedName() == ""
+	first := r.State == ClaimPending && r.Restore.Cluster == 0 && len(r.Replaced) == 0
+	return first && t.publishedName() == "" && !t.Verification.Known
 }
 
 // replacedClusters returns the clusters that this one has replaced. Its claim can name more than
