@@ -112,10 +112,11 @@ func (t *turn) reportQuorumLoss(v *verdict) {
 // back, its disk has the only data.
 func (t *turn) quorumLossText() string {
 	who := "this instance has a copy of the data"
+	votes := t.Disk.Joined || votersIn(t.Cluster.Remaining).Has(t.Disk.Member) // the record can be lost
 	switch newest := t.Cluster.newest(); {
 	case newest != nil:
 		who = newest.Key() + " has the newest data"
-	case t.Disk.State != DiskMember || !t.Disk.Joined:
+	case t.Disk.State != DiskMember || !votes:
 		return "quorum lost: no member answers"
 	}
 	if t.quorumTerminated() {
