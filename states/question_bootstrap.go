@@ -168,7 +168,13 @@ const totalLossWait = 2 * time.Minute
 // that is over. But a member that the claim does not list yet may have survived, and only be down
 // for a moment. So may one that is marked unhealthy: if it refuses connections, it does not hang.
 func (t *turn) restoreWait() time.Duration {
+	survives := func(v Voter) bool {
+		in, _ := t.Group.Instance(v.Instance)
+		return in.InGroup && in.State != InstanceTerminated && in.ID != t.Self.ID && !t.Claim.Record.Has(in.ID)
+	}
 	switch {
+	case slices.ContainsFunc(votersIn(t.Cluster.Members), survives): // a peer is forgotten while it reboots
+		return totalLossWait
 	case slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.Served || p.Answers == No && t.Claim.Record.Has(p.InstanceID) }):
 		return totalLossWait
 	case t.countUp() < t.Group.Desired:

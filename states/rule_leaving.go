@@ -3,6 +3,7 @@ package states
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -117,7 +118,7 @@ func (t *turn) handOver() (verdict, bool) {
 		if local.Leader == me.ID {
 			t.makeRoom(&v)
 		}
-	case !me.Learner && t.withdrawFromDNS(&v):
+	case !me.Learner && (t.withdrawFromDNS(&v) || t.handOverClaim(&v)):
 		return v, true
 	case leads:
 		// The next leader is leaving too. If it got the leadership earlier, it would give it back meanwhile, again and again.
@@ -128,6 +129,31 @@ func (t *turn) handOver() (verdict, bool) {
 		return v, true
 	}
 	return v, t.Ending.Shutdown != Yes
+}
+
+// handOverClaim keeps this member until the claim lists a voter that stays, and reports whether it
+// waits for that. Otherwise its termination would look like a total loss while their servers restart.
+func (t *turn) handOverClaim(v *verdict) bool {
+	r, u := &t.Claim.Record, &t.Cluster.Upgrade
+	hasTime := t.Group.Hook.Holds == Terminating && t.Ending.Shutdown != Yes
+	if !hasTime || t.Claim.Exists != Yes || !t.claimIsOurs() {
+		return false
+	}
+	staying := slices.DeleteFunc(t.voterList(), func(m ClaimMember) bool {
+		in, _ := t.Group.Instance(m.ID)
+		return !in.InGroup || m.ID == t.Self.ID
+	})
+	if len(staying) == 0 || slices.ContainsFunc(staying, func(m ClaimMember) bool { return r.Has(m.ID) }) {
+		return false
+	}
+	if u.Lock.Owner != "" || r.Restore.Review || t.suspectsFork() { // then no daemon updates the claim
+		return false
+	}
+	v.why, v.needs.Zone = "instance is being terminated: listing the remaining voters in the claim", slow
+	if u.Known == Yes && t.Claim.Known == Yes && t.Claim.At.After(t.entered) {
+		t.updateClaim(v)
+	}
+	return true
 }
 
 // makeRoom is the housekeeping of a leader that cannot leave before others have joined. No instance
