@@ -112,7 +112,7 @@ func (t *turn) reportQuorumLoss(v *verdict) {
 // back, its disk has the only data.
 func (t *turn) quorumLossText() string {
 	who := "this instance has a copy of the data"
-	votes := t.Disk.Joined || votersIn(t.Cluster.Remaining).Has(t.Disk.Member) // the record can be lost
+	votes := t.Disk.Joined || !t.Disk.Restored && votersIn(t.Cluster.Remaining).Has(t.Disk.Member) // the record can be lost
 	switch newest := t.Cluster.newest(); {
 	case newest != nil:
 		who = newest.Key() + " has the newest data"
