@@ -87,6 +87,7 @@ func Settings(ctx context.Context) (aws.Config, error) {
 	case settings.Region == "":
 		return settings, fmt.Errorf("%w, and the metadata service does not report one", ErrNoRegion)
 	}
+	settings.Credentials = &rotating{CredentialsProvider: settings.Credentials}
 	return settings, nil
 }
 
