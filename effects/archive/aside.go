@@ -82,6 +82,11 @@ func noteFolders(ctx context.Context, store Store, folders []passed) error {
 	return nil
 }
 
+// NoteFolder stores the notice that a folder has revisions which a restored cluster lacks.
+func NoteFolder(ctx context.Context, store Store, folder string, why error) error {
+	return noteFolders(ctx, store, []passed{{folder, why}})
+}
+
 // NoteEarlier stores notices for the unreported copies of other clusters, whose names end with the
 // ID of their cluster, and if asked for the folders of other clusters.
 func NoteEarlier(ctx context.Context, store Store, cluster uint64, withFolders bool) error {

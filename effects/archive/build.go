@@ -10,9 +10,7 @@ import (
 	"hash"
 	"io"
 	"os"
-	"path/filepath"
 	"strconv"
-	"syscall"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -25,6 +23,15 @@ type Progress func(step string, done, total int64)
 
 // Build writes the snapshot file of the plan's revision, for `etcdutl snapshot restore`. It verifies all that it reads: checksums, and that no revision is missing.
 func (p *Plan) Build(ctx context.Context, path string, progress Progress) error {
+	return p.buildFile(ctx, path, 0, progress)
+}
+
+// BuildBesideEtcd is [Plan.Build] on a disk that a running etcd needs too.
+func (p *Plan) BuildBesideEtcd(ctx context.Context, path string, progress Progress) error {
+	return p.buildFile(ctx, path, etcdShare, progress)
+}
+
+func (p *Plan) buildFile(ctx context.Context, path string, spare float64, progress Progress) error {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -33,7 +40,7 @@ func (p *Plan) Build(ctx context.Context, path string, progress Progress) error 
 	if progress == nil {
 		progress = func(string, int64, int64) {}
 	}
-	changed, err := p.build(ctx, file, path, 0, progress)
+	changed, err := p.build(ctx, file, path, spare, progress)
 	if err == nil && changed {
 		err = seal(file, progress)
 	}
@@ -47,7 +54,7 @@ func (p *Plan) Build(ctx context.Context, path string, progress Progress) error 
 }
 
 // BuildTemp builds the snapshot file in a directory, and calls use with a path to it. The file has no name, so it disappears with the process at the latest. It is not
-// synced: a sync of gigabytes would delay those of etcd on the same disk. It leaves a tenth of the disk free, for the same reason.
+// synced: a sync of gigabytes would delay those of etcd on the same disk. It leaves space for etcd.
 func (p *Plan) BuildTemp(ctx context.Context, dir string, progress Progress, use func(path string) error) error {
 	file, err := TempFile(dir)
 	if err != nil {
@@ -58,7 +65,7 @@ func (p *Plan) BuildTemp(ctx context.Context, dir string, progress Progress, use
 		progress = func(string, int64, int64) {}
 	}
 	path := file.Path()
-	if _, err := p.build(ctx, file.file, path, 0.1, progress); err != nil {
+	if _, err := p.build(ctx, file.file, path, etcdShare, progress); err != nil {
 		return err
 	}
 	return use(path)
@@ -67,7 +74,13 @@ func (p *Plan) BuildTemp(ctx context.Context, dir string, progress Progress, use
 // build writes the database, and leaves a part of the disk free. It reports whether the file
 // differs from that of etcd: then the SHA-256 at its end is missing.
 func (p *Plan) build(ctx context.Context, file *os.File, path string, spare float64, progress Progress) (changed bool, err error) {
-	room := func(size int64) error { return checkSpace(file, size, spare) }
+	room := func(more int64) error {
+		info, err := file.Stat()
+		if err != nil {
+			return err
+		}
+		return checkSpace(file, info.Size(), more, spare)
+	}
 	size, err := p.fetch(ctx, file, room, progress)
 	if err != nil {
 		return false, fmt.Errorf("fetch %s: %w", p.Base.Name, err)
@@ -104,19 +117,6 @@ func forgetDowngrade(db *bolt.DB) error {
 		}
 		return nil
 	})
-}
-
-// checkSpace returns an error if a disk has no space for some bytes more, or less than a part of it would be free then.
-func checkSpace(file *os.File, size int64, spare float64) error {
-	var s syscall.Statfs_t
-	if syscall.Fstatfs(int(file.Fd()), &s) != nil {
-		return nil //nolint:nilerr // then it shows while the file is written
-	}
-	free, needed := float64(s.Bavail)*float64(s.Bsize), float64(size)+spare*float64(s.Blocks)*float64(s.Bsize)
-	if free < needed {
-		return fmt.Errorf("the disk of %s has %.0f MiB of free space, and %.0f MiB are needed", filepath.Dir(file.Name()), free/(1<<20), needed/(1<<20))
-	}
-	return nil
 }
 
 // Fetch writes the snapshot that the plan begins with, without the events after it.
@@ -183,6 +183,9 @@ const (
 	batchBytes = 4 << 20 // of their records
 )
 
+// fillPercent is what etcd sets for keys that only grow.
+const fillPercent = 0.9
+
 // openOptions are those of etcd (storage/backend/backend.go), and without fsync until the end.
 var openOptions = &bolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bolt.FreelistMapType}
 
@@ -192,7 +195,7 @@ func (p *Plan) apply(ctx context.Context, path string, room func(int64) error, p
 		return fmt.Errorf("%w: open the snapshot: %w", ErrDamaged, err)
 	}
 	defer db.Close()
-	a := &applier{db: db, room: room}
+	a := &applier{db: db, room: room, added: map[int64]bool{}}
 	defer a.rollback()
 	if err := db.View(func(tx *bolt.Tx) error {
 		if last := latest(tx); last != p.Base.Revision {
@@ -215,7 +218,7 @@ func (p *Plan) apply(ctx context.Context, path string, room func(int64) error, p
 	if err := a.commit(); err != nil {
 		return err
 	}
-	return db.Close()
+	return errors.Join(db.Update(func(tx *bolt.Tx) error { return dropUnusedLeases(tx, a.added) }), db.Close())
 }
 
 // applier writes events into etcd's database, as etcd itself has stored them (mvcc/kvstore_txn.go put, delete).
@@ -225,9 +228,10 @@ type applier struct {
 	tx     *bolt.Tx
 	keys   *bolt.Bucket
 	leases *bolt.Bucket
-	count  int           // events in the transaction
-	size   int           // of their records
-	header *EventsHeader // whose leases are written
+	count  int            // events in the transaction
+	size   int            // of their records
+	header *EventsHeader  // whose leases are written
+	added  map[int64]bool // the leases that the snapshot lacks
 }
 
 func (a *applier) apply(r Revision) error {
@@ -278,7 +282,7 @@ func (a *applier) begin() (err error) {
 	if a.keys = a.tx.Bucket(keyBucket); a.keys == nil {
 		return errors.New("it is not a database of etcd")
 	}
-	a.keys.FillPercent = 0.9 // as etcd sets it for keys that only grow
+	a.keys.FillPercent = fillPercent
 	a.leases, err = a.tx.CreateBucketIfNotExists(leaseBucket)
 	return err
 }
@@ -326,6 +330,9 @@ func (a *applier) addLease(id, ttl int64) error {
 	lease, err := encodeLease(id, ttl)
 	if err != nil {
 		return err
+	}
+	if a.leases.Get(leaseKey(id)) == nil {
+		a.added[id] = true
 	}
 	return a.leases.Put(leaseKey(id), lease)
 }

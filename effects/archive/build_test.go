@@ -12,11 +12,11 @@ func TestCheckSpace(t *testing.T) {
 	}
 	defer file.Close()
 	for _, c := range []struct {
-		size  int64
-		spare float64
-		fits  bool
-	}{{1, 0, true}, {1 << 60, 0, false}, {1, 1, false}} {
-		if err := checkSpace(file, c.size, c.spare); (err == nil) != c.fits {
+		has, size int64
+		spare     float64
+		fits      bool
+	}{{0, 1, 0, true}, {0, 1 << 60, 0, false}, {1 << 50, 1, 1, false}, {0, 28 << 10, 1, true}} {
+		if err := checkSpace(file, c.has, c.size, c.spare); (err == nil) != c.fits {
 			t.Errorf("%d bytes, and %v of the disk free: %v", c.size, c.spare, err)
 		}
 	}

@@ -101,6 +101,9 @@ func Remedy(err error) string {
 	if known := smithy.APIError(nil); errors.As(err, &known) {
 		return remedyFor(known, "s3:ListBucket and s3:GetObject")
 	}
+	if good := LastGood(err); good != nil {
+		return fmt.Sprintf("put the object back, or restore with --cluster-id %s --revision %d", fullName(good.Folder), good.Revision)
+	}
 	return ""
 }
 
@@ -108,6 +111,8 @@ func remedyFor(known smithy.APIError, action string) string {
 	switch known.ErrorCode() {
 	case "NoSuchBucket":
 		return "create the bucket, or correct its name"
+	case "InvalidObjectState":
+		return "retrieve the object with aws s3api restore-object, and use no storage class colder than GLACIER_IR"
 	case "AccessDenied":
 		return "allow " + action + ", as etcd-appliance template iam-policy --archive prints it; a key of KMS needs rights too"
 	}

@@ -196,6 +196,9 @@ func (l leftOut) has(i int) bool { return l[i/8]&(1<<(i%8)) != 0 }
 // remembered is how many keys are in memory at once. Tests change it.
 var remembered = 100_000
 
+// mostParts keeps the time linear, because each part reads all records. Beyond it, the parts grow.
+const mostParts = 8
+
 // findLeftOut finds the records that the compaction would delete, which a server leaves out of the hash whether or not it has deleted them: all up to that revision
 // except the newest of each key, at the revision of the hash. It also reports whether any key is left. If there are too many keys, it divides them into parts, and reads
 // all records again for each; with a limit it returns nil instead.
@@ -204,7 +207,11 @@ func findLeftOut(tx *bolt.Tx, revision, compact, finished int64, limit int) (lef
 	eachRecord(tx, 0, compact, func(int, []byte, []byte) { records++ })
 	left = make(leftOut, records/8+1)
 	for part, parts := uint32(0), uint32(1); part < parts; part++ {
-		changed := changedKeys(tx, finished+1, revision, part, parts, cmp.Or(limit, remembered))
+		most := cmp.Or(limit, remembered)
+		if parts == mostParts {
+			most = math.MaxInt
+		}
+		changed := changedKeys(tx, finished+1, revision, part, parts, most)
 		switch {
 		case changed == nil && limit > 0:
 			return nil, true
@@ -251,7 +258,10 @@ type newestRecord struct {
 func changedKeys(tx *bolt.Tx, from, to int64, part, parts uint32, limit int) map[keyID]newestRecord {
 	changed := map[keyID]newestRecord{}
 	eachRecord(tx, from, to, func(_ int, k, v []byte) {
-		if key := identify(v); key.part(parts) == part && len(changed) <= limit {
+		if len(changed) > limit {
+			return
+		}
+		if key := identify(v); key.part(parts) == part {
 			changed[key] = newestRecord{placeOf(k), isDeletion(k)}
 		}
 	})

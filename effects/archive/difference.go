@@ -2,8 +2,11 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 
+	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // Difference is a key whose value is not what it was.
@@ -36,6 +39,39 @@ func Compare(now, then []*mvccpb.KeyValue) (list []Difference) {
 		}
 	}
 	return list
+}
+
+// CompareFile calls each for the keys with a prefix that differ between a snapshot file and a cluster,
+// in order. read delivers the cluster's keys in order. It keeps no values in memory.
+func CompareFile(path, prefix string, read func(each func(*mvccpb.KeyValue) bool) error, each func(Difference) error) error {
+	return viewFile(path, func(tx *bolt.Tx) (err error) {
+		old := withPrefix(tx, prefix)
+		// compareNext compares the next old key with what the cluster has of it, which may be nil.
+		compareNext := func(now *mvccpb.KeyValue) {
+			then := &mvccpb.KeyValue{}
+			err, old = proto.Unmarshal(old[0], then), old[1:]
+			if err == nil && (now == nil || !bytes.Equal(now.GetValue(), then.GetValue())) {
+				err = each(Difference{Key: string(then.GetKey()), Now: now, Then: then})
+			}
+		}
+		failed := read(func(now *mvccpb.KeyValue) bool {
+			for err == nil && len(old) > 0 && bytes.Compare(keyOf(old[0]), now.GetKey()) < 0 {
+				compareNext(nil)
+			}
+			switch {
+			case err != nil:
+			case len(old) > 0 && bytes.Equal(keyOf(old[0]), now.GetKey()):
+				compareNext(now)
+			default:
+				err = each(Difference{Key: string(now.GetKey()), Now: now})
+			}
+			return err == nil
+		})
+		for err = cmp.Or(err, failed); err == nil && len(old) > 0; {
+			compareNext(nil)
+		}
+		return err
+	})
 }
 
 // Batches divides differences into transactions that any server accepts: by default it takes 128 operations and 1.5 MiB.

@@ -580,7 +580,6 @@ func (p *pending) revisions(each func(Revision) error) error {
 		return fmt.Errorf("spool events: %w", err)
 	}
 	r := request{content: &content{raw: io.NopCloser(io.NewSectionReader(p.file, 0, p.size)), sum: sha256.New(), want: &sum}}
-	r.content.tee = io.TeeReader(r.content.raw, r.content.sum)
 	defer r.content.Close()
 	r.header.First, r.header.Last, r.header.Times = p.first, p.last, p.times
 	_, err = r.read(p.first-1, p.last, each)

@@ -83,6 +83,15 @@ func (h *EventsHeader) complete() int64 {
 	return cmp.Or(h.Complete, h.Times[len(h.Times)-1].Second)
 }
 
+// isConsistent reports whether the revisions fit together. Only the next object has a checksum of
+// the header.
+func (h *EventsHeader) isConsistent() bool {
+	if len(h.Times) == 0 || h.Times[len(h.Times)-1].Revision != h.Last {
+		return false
+	}
+	return h.First > 0 && h.Last > 0 && (h.Gap || h.Since <= h.First && h.First <= h.Last)
+}
+
 // markOf returns the mark of a revision.
 func (h *EventsHeader) markOf(revision int64) Mark {
 	for _, m := range h.Times {
@@ -278,7 +287,13 @@ func readHeader(r io.Reader, header any) (sum string, err error) {
 	if version.Format > Version {
 		return "", fmt.Errorf("format %d is newer than this program, which reads up to %d: use a newer etcd-appliance", version.Format, Version)
 	}
-	return checksum(text), json.Unmarshal(text, header)
+	if err := json.Unmarshal(text, header); err != nil {
+		return "", fmt.Errorf("%w: %w", errFormat, err)
+	}
+	if h, ok := header.(*EventsHeader); ok && !h.isConsistent() {
+		return "", fmt.Errorf("%w: the revisions in the header contradict each other", ErrDamaged)
+	}
+	return checksum(text), nil
 }
 
 // tooShort maps the end of an object within its header. A [Store] returns another error if a download ends early.
@@ -291,11 +306,11 @@ func tooShort(err error) error {
 
 // content decompresses the body of an object, and compares its checksum at the end.
 type content struct {
-	raw  io.ReadCloser
-	tee  io.Reader
-	zstd *zstd.Decoder
-	sum  hash.Hash
-	want *string // in the header
+	raw    io.ReadCloser
+	failed error // of the download, which is no sign of damage
+	zstd   *zstd.Decoder
+	sum    hash.Hash
+	want   *string // in the header
 }
 
 // open returns the content of an object, after it has read the header, of which want is the checksum of the content.
@@ -309,26 +324,46 @@ func open(ctx context.Context, store Store, name string, header any, want *strin
 		raw.Close()
 		return nil, "", fmt.Errorf("%s: %w", name, err)
 	}
-	c := &content{raw: raw, sum: sha256.New(), want: want}
-	c.tee = io.TeeReader(raw, c.sum)
-	return c, sum, nil
+	return &content{raw: raw, sum: sha256.New(), want: want}, sum, nil
+}
+
+// downloaded is what the decoder of a content reads.
+type downloaded struct{ *content }
+
+func (d downloaded) Read(p []byte) (int, error) {
+	n, err := d.raw.Read(p)
+	d.sum.Write(p[:n])
+	if err != nil && !errors.Is(err, io.EOF) {
+		d.failed = err
+	}
+	return n, err
+}
+
+// explain returns why the content cannot be decoded: its download has failed, or it is damaged.
+func (c *content) explain(err error) error {
+	if c.failed != nil || errors.Is(err, ErrDamaged) {
+		return cmp.Or(c.failed, err)
+	}
+	return fmt.Errorf("%w: %s", ErrDamaged, err.Error()) // not wrapped: callers take io.EOF for the end
 }
 
 // Read implements [io.Reader]. It returns an error instead of [io.EOF] if the checksum differs.
 func (c *content) Read(p []byte) (n int, err error) {
 	if c.zstd == nil { // not before, because it needs 2 MiB, and many objects are opened ahead
-		if c.zstd, err = zstd.NewReader(c.tee, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true)); err != nil {
+		if c.zstd, err = zstd.NewReader(downloaded{c}, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true)); err != nil {
 			return 0, err
 		}
 	}
 	n, err = c.zstd.Read(p)
 	if errors.Is(err, io.EOF) {
-		if _, err := io.Copy(io.Discard, c.tee); err != nil {
+		if _, err := io.Copy(io.Discard, downloaded{c}); err != nil {
 			return n, err
 		}
 		if hex.EncodeToString(c.sum.Sum(nil)) != *c.want {
 			return n, fmt.Errorf("%w: the checksum differs", ErrDamaged)
 		}
+	} else if err != nil {
+		err = c.explain(err)
 	}
 	return n, err
 }

@@ -59,6 +59,9 @@ func (p *Plan) prove(ctx context.Context, snapshots []Snapshot, at time.Time, co
 	if err != nil {
 		return err
 	}
+	if p.lastEvent > p.Revision && (h == nil || h.Last <= p.Revision) { // the next object was deleted
+		p.Gap = true
+	}
 	known := int64(0)
 	switch {
 	case p.Gap && h != nil && h.Last == p.Revision:

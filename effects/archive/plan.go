@@ -26,6 +26,18 @@ type Run struct {
 	From, To    time.Time // when the first and the last revision were received
 }
 
+// ID returns what selects exactly this history as [Target.Cluster].
+func (h *History) ID() string { return fullName(h.Folder) }
+
+// Last returns the newest revision, and when the archive received it.
+func (h *History) Last() (revision int64, at time.Time) {
+	s := h.Snapshots[len(h.Snapshots)-1]
+	if n := len(h.Runs); n > 0 && h.Runs[n-1].Last > s.Revision {
+		return h.Runs[n-1].Last, h.Runs[n-1].To
+	}
+	return s.Revision, s.Time
+}
+
 // begin returns the moment of the oldest snapshot, and end that of the newest.
 func (h *History) begin() time.Time { return h.Snapshots[0].Time }
 func (h *History) end() time.Time   { return h.Snapshots[len(h.Snapshots)-1].Time }
@@ -120,7 +132,7 @@ func firstEvents(ctx context.Context, store Store, folder string, revision int64
 	if !errors.Is(err, ErrNotFound) {
 		return h, err
 	}
-	objects, err := store.List(ctx, eventsDir+folder+"/", eventsName(folder, revision), "")
+	objects, err := listFirst(ctx, store, eventsDir+folder+"/", eventsName(folder, revision))
 	if err != nil {
 		return nil, err
 	}
@@ -158,6 +170,11 @@ type Target struct {
 	Live Etcd
 }
 
+// precedes reports whether a snapshot is too new for the target.
+func (t *Target) precedes(s Snapshot) bool {
+	return !t.Time.IsZero() && s.Time.After(t.Time) || t.Revision > 0 && s.Revision > t.Revision
+}
+
 // Plan says how to build a revision.
 type Plan struct {
 	Store    Store
@@ -171,6 +188,10 @@ type Plan struct {
 	Newest int64
 	// Gap says that the revisions after this one are missing.
 	Gap bool
+	// Bypassed is the damage that [Rebuild] has worked around; empty if there is none.
+	Bypassed string
+
+	lastEvent int64 // the last revision that has events
 }
 
 // NewPlan finds the objects for a target. It returns an [InexactError] if the archive does not show what
@@ -199,13 +220,13 @@ func newPlan(ctx context.Context, store Store, target Target, complete bool) (*P
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Store: store, Folder: folder, Newest: max(end.last, snapshots[len(snapshots)-1].Revision)}
+	p := &Plan{Store: store, Folder: folder, lastEvent: end.last, Newest: max(end.last, snapshots[len(snapshots)-1].Revision)}
 	if target.Revision > p.Newest {
 		return nil, fmt.Errorf("revision %d is not in the archive, which ends at %d", target.Revision, p.Newest)
 	}
 	next := int64(math.MaxInt64) // of the first snapshot that is too new
 	for _, s := range snapshots {
-		if !target.Time.IsZero() && s.Time.After(target.Time) || target.Revision > 0 && s.Revision > target.Revision {
+		if target.precedes(s) {
 			next = min(next, s.Revision+1)
 			continue
 		}
@@ -221,6 +242,9 @@ func newPlan(ctx context.Context, store Store, target Target, complete bool) (*P
 		return nil, err
 	}
 	if target.Time.IsZero() {
+		if target.Revision == 0 && p.Revision < p.Newest && !p.Gap {
+			return nil, fmt.Errorf("%w: the events of %s lack revision %d, and continue up to %d", ErrDamaged, folder, p.Revision+1, p.Newest)
+		}
 		return p, nil
 	}
 	return p, p.prove(ctx, snapshots, target.Time, complete)
@@ -287,7 +311,7 @@ func (p *Plan) findEvents(ctx context.Context, snapshots []Snapshot, next int64,
 		return err
 	}
 	if first == nil || first.Last <= p.Base.Revision { // they have expired, or there are none yet
-		p.Gap = first == nil && p.Newest > p.Base.Revision
+		p.Gap = first == nil && snapshots[len(snapshots)-1].Revision > p.Base.Revision
 		return p.reaches(target.Revision)
 	}
 	objects, err := p.Store.List(ctx, eventsDir+p.Folder+"/", eventsName(p.Folder, first.First-1), eventsName(p.Folder, next))
@@ -315,6 +339,9 @@ func (p *Plan) findEvents(ctx context.Context, snapshots []Snapshot, next int64,
 		return err
 	}
 	p.Gap = n < len(objects) && missing(headers[n]) && !late(headers[n])
+	if p.Gap && !headers[n].Gap && n > 0 && headers[n].First == headers[n-1].Last+1 {
+		return fmt.Errorf("%s: %w: its header names a gap that does not exist", objects[n].Name, ErrDamaged)
+	}
 	if n > 0 {
 		last := headers[n-1]
 		p.end(last, next, target.Time)
@@ -329,7 +356,7 @@ func (p *Plan) reaches(revision int64) error {
 	switch {
 	case revision == 0 || p.Revision == revision:
 		return nil
-	case p.Gap:
+	case p.Gap || p.lastEvent >= revision:
 		return fmt.Errorf("the archive lacks revision %d: between %d and the next snapshot there is a gap", revision, p.Revision)
 	default:
 		return fmt.Errorf("the archive does not reach revision %d yet, only %d", revision, p.Revision)

@@ -93,23 +93,25 @@ type File interface {
 	io.Closer
 }
 
-// Spool is a temporary file. It may be on the disk of etcd, which stops when that is full, so it leaves a tenth of the disk free.
+// Spool is a temporary file. It may be on the disk of etcd, so it leaves space free.
 type Spool struct {
 	file    *os.File
-	checked int64 // bytes that may be written before the disk is checked again
+	size    int64
+	checked int64 // the size up to which the disk had space
 }
 
-const spoolCheck = 64 << 20
+const spoolCheck = 16 << 20
 
 // Write implements [io.Writer].
 func (s *Spool) Write(p []byte) (int, error) {
-	if s.checked <= 0 {
-		if err := checkSpace(s.file, 0, 0.1); err != nil {
+	if n := int64(len(p)); s.size+n > s.checked {
+		more := n + min(s.size, spoolCheck)
+		if err := checkSpace(s.file, s.size, more, etcdShare); err != nil {
 			return 0, err
 		}
-		s.checked = spoolCheck
+		s.checked = s.size + more
 	}
-	s.checked -= int64(len(p))
+	s.size += int64(len(p))
 	return s.file.Write(p)
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // ahead is how many objects are requested before they are read: an hour has 720 of them.
-const ahead = 16
+const ahead = 128
 
 // Revision is all that one revision has changed.
 type Revision struct {
@@ -35,7 +35,8 @@ type request struct {
 	err     error
 }
 
-// readObjects opens objects, several ahead, and calls each for one after the other. It checks that they form a chain.
+// readObjects opens objects, several ahead, and calls each for one after the other. It checks the chain of
+// adjacent objects, and leaves missing revisions to each.
 func readObjects(ctx context.Context, store Store, objects []Object, each func(*request) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -57,10 +58,10 @@ func readObjects(ctx context.Context, store Store, objects []Object, each func(*
 		}
 	}()
 	var failed error
-	before := ""
+	var before head
 	for result := range requests { // to the end, to close all
 		r := <-result
-		if failed == nil && r.err == nil && before != "" && r.header.Previous != before {
+		if failed == nil && r.err == nil && before.sum != "" && r.header.First <= before.last+1 && r.header.Previous != before.sum {
 			r.err = fmt.Errorf("%w: it does not continue the object before it", ErrDamaged)
 		}
 		if failed == nil && r.err == nil {
@@ -73,7 +74,7 @@ func readObjects(ctx context.Context, store Store, objects []Object, each func(*
 			failed = fmt.Errorf("%s: %w", r.name, r.err)
 			cancel()
 		}
-		before = r.sum
+		before = head{last: r.header.Last, sum: r.sum}
 	}
 	if failed == nil {
 		failed = ctx.Err()
@@ -115,11 +116,18 @@ func Changes(ctx context.Context, store Store, cluster string, since time.Time, 
 	if err != nil {
 		return err
 	}
+	last := int64(0)
 	return readObjects(ctx, store, objects, func(r *request) error {
-		switch {
-		case r.header.Times[len(r.header.Times)-1].Time().Before(since):
+		hole := &EventsHeader{First: last + 1, Last: r.header.First - 1, Gap: true, Times: r.header.Times}
+		if last = r.header.Last; r.header.Times[len(r.header.Times)-1].Time().Before(since) {
 			return nil
-		case r.header.Gap:
+		}
+		if hole.First > 1 && hole.First <= hole.Last { // S3 expires objects in no particular order
+			if err := each(Revision{Revision: hole.Last, Header: hole}); err != nil {
+				return err
+			}
+		}
+		if r.header.Gap {
 			return each(Revision{Revision: r.header.Last, Header: &r.header})
 		}
 		_, err := r.read(r.header.First-1, r.header.Last, each)
@@ -148,10 +156,14 @@ func (r *request) read(after, until int64, each func(Revision) error) (int64, er
 	for {
 		e, err := readEvent(in, &buffer)
 		if errors.Is(err, io.EOF) {
-			return after, hand()
+			if !r.header.Gap && current.Revision != r.header.Last {
+				return after, fmt.Errorf("%w: the events end at revision %d instead of %d", ErrDamaged, current.Revision, r.header.Last)
+			}
+			err = hand()
+			return after, err
 		}
 		if err != nil {
-			return after, err
+			return after, r.content.explain(err)
 		}
 		if revision := e.GetKv().GetModRevision(); revision != current.Revision {
 			if err := hand(); err != nil {

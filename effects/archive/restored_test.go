@@ -142,7 +142,7 @@ func TestRestore_CreatesLeasesThatTheArchiveLacks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &applier{db: db, room: func(int64) error { return nil }}
+	a := &applier{db: db, added: map[int64]bool{}, room: func(int64) error { return nil }}
 	for i, leases := range []map[string]int64{nil, {"8": 600}, {"8": 0}} { // the last had ended before its writer could ask
 		revision := int64(502 + i)
 		events := []*mvccpb.Event{

@@ -232,6 +232,18 @@ func (d *download) Close() error {
 
 // List implements [Store].
 func (b *Bucket) List(ctx context.Context, prefix, after, before string) ([]Object, error) {
+	return b.list(ctx, prefix, after, before, true)
+}
+
+// listFirst returns at least the first object after a name. A month of events has 600 pages.
+func listFirst(ctx context.Context, store Store, prefix, after string) ([]Object, error) {
+	if b, ok := store.(*Bucket); ok {
+		return b.list(ctx, prefix, after, "", false)
+	}
+	return store.List(ctx, prefix, after, "")
+}
+
+func (b *Bucket) list(ctx context.Context, prefix, after, before string, all bool) ([]Object, error) {
 	in := &s3.ListObjectsV2Input{Bucket: &b.Name, Prefix: aws.String(b.Prefix + prefix)}
 	if after != "" {
 		in.StartAfter = aws.String(b.Prefix + after)
@@ -245,7 +257,7 @@ func (b *Bucket) List(ctx context.Context, prefix, after, before string) ([]Obje
 			}
 			list = append(list, Object{Name: name, Size: aws.ToInt64(o.Size)})
 		}
-		return true
+		return all || len(list) == 0
 	})
 	return list, err
 }
@@ -299,6 +311,8 @@ func mapError(err error) error {
 		return fmt.Errorf("%w: %w", ErrExists, err)
 	case "ConditionalRequestConflict":
 		return fmt.Errorf("%w: %w", errConflict, err)
+	case "InvalidObjectState": // it cannot be read for hours, so writers and restores must do without it
+		return fmt.Errorf("%w: the object is in cold storage: %w", ErrDamaged, err)
 	case "NoSuchKey":
 		return fmt.Errorf("%w: %w", ErrNotFound, err)
 	}

@@ -252,8 +252,14 @@ const (
 
 // Range implements [archive.Past].
 func (c *Client) Range(ctx context.Context, revision int64, each func(*mvccpb.KeyValue) bool) error {
-	for from, limit := "\x00", 1; ; {
-		page, err := c.page(ctx, from, revision, limit)
+	return c.RangePrefix(ctx, "", revision, each)
+}
+
+// RangePrefix delivers the keys with a prefix in order, and reads them in pages. With revision 0,
+// each page has the newest values.
+func (c *Client) RangePrefix(ctx context.Context, prefix string, revision int64, each func(*mvccpb.KeyValue) bool) error {
+	for from, limit := cmp.Or(prefix, "\x00"), 1; ; {
+		page, err := c.page(ctx, from, clientv3.GetPrefixRangeEnd(prefix), revision, limit)
 		if err != nil {
 			return err
 		}
@@ -271,11 +277,11 @@ func (c *Client) Range(ctx context.Context, revision int64, each func(*mvccpb.Ke
 	}
 }
 
-func (c *Client) page(ctx context.Context, from string, revision int64, limit int) (page *clientv3.GetResponse, err error) {
+func (c *Client) page(ctx context.Context, from, end string, revision int64, limit int) (page *clientv3.GetResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	err = c.use(ctx, func(m *member) error {
-		page, err = m.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithRev(revision), clientv3.WithLimit(int64(limit)))
+		page, err = m.Get(ctx, from, clientv3.WithRange(end), clientv3.WithRev(revision), clientv3.WithLimit(int64(limit)))
 		if errors.Is(err, rpctypes.ErrCompacted) {
 			return archive.ErrCompacted
 		}

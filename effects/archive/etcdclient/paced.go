@@ -3,6 +3,7 @@ package etcdclient
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,19 +20,25 @@ type pacedConn struct {
 	unread []byte
 	next   time.Time
 	haste  time.Duration // by how much the rest is shorter than the pause
+	// behind is true while the watch receives old revisions. A caller waits for those, and one
+	// response can have tens of megabytes. It may be nil.
+	behind *atomic.Bool
 }
 
-// dialPaced opens a connection for a watch.
-func dialPaced(ctx context.Context, address string) (net.Conn, error) {
+// dial opens a connection for the watch.
+func (w *watch) dial(ctx context.Context, address string) (net.Conn, error) {
 	connection, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	return &pacedConn{Conn: connection}, nil
+	return &pacedConn{Conn: connection, behind: &w.behind}, nil
 }
 
 func (c *pacedConn) Read(to []byte) (int, error) {
 	if len(c.unread) == 0 {
+		if c.behind != nil && c.behind.Load() {
+			return c.Conn.Read(to)
+		}
 		time.Sleep(time.Until(c.next))
 		n, err := c.Conn.Read(c.buffer[:])
 		if err != nil {

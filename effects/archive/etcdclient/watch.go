@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -24,6 +25,7 @@ type watch struct {
 	client *clientv3.Client
 	from   *member
 	cancel context.CancelFunc
+	behind atomic.Bool // it has not received all that the cluster had when it began
 
 	mu      sync.Mutex
 	events  []*mvccpb.Event
@@ -44,12 +46,14 @@ func (c *Client) Watch(ctx context.Context, revision int64) (w archive.Watch, er
 }
 
 func (c *Config) watch(ctx context.Context, m *member, revision int64) (archive.Watch, error) {
-	client, err := c.open(m.endpoint, grpc.WithContextDialer(dialPaced), grpc.WithInitialWindowSize(buffered), grpc.WithInitialConnWindowSize(buffered))
+	w := &watch{from: m, arrived: make(chan struct{}, 1), taken: make(chan struct{}, 1)}
+	w.behind.Store(true)
+	client, err := c.open(m.endpoint, grpc.WithContextDialer(w.dial), grpc.WithInitialWindowSize(buffered), grpc.WithInitialConnWindowSize(buffered))
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx)) // a member that is cut off ends the watch
-	w := &watch{client: client, from: m, cancel: cancel, arrived: make(chan struct{}, 1), taken: make(chan struct{}, 1)}
+	w.client, w.cancel = client, cancel
 	defer time.AfterFunc(requestTimeout, cancel).Stop()
 	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.WaitForReady(true))
 	if err == nil {
@@ -67,6 +71,7 @@ func (c *Config) watch(ctx context.Context, m *member, revision int64) (archive.
 }
 
 func (w *watch) receive(ctx context.Context, stream pb.Watch_WatchClient) {
+	var began int64
 	for {
 		r, err := stream.Recv()
 		if err == nil {
@@ -74,6 +79,12 @@ func (w *watch) receive(ctx context.Context, stream pb.Watch_WatchClient) {
 		}
 		if err != nil {
 			r = nil
+		}
+		if r.GetCreated() {
+			began = r.GetHeader().GetRevision()
+		}
+		if list := r.GetEvents(); len(list) > 0 && list[len(list)-1].GetKv().GetModRevision() >= began {
+			w.behind.Store(false)
 		}
 		switch {
 		case r.GetCompactRevision() > 0: // before 3.3 it does not say that the watch has ended

@@ -1,0 +1,146 @@
+package archive
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+func TestCheckFile_AcceptsOnlyExactData(t *testing.T) {
+	original := manyChanges(t)
+	whole, _ := os.ReadFile(original)
+	want, path := values(t, original), filepath.Join(t.TempDir(), "db")
+	check := func(data []byte) (bool, error) {
+		os.WriteFile(path, data, 0o600)
+		return CheckFile(path)
+	}
+	bare := whole[:len(whole)-sha256.Size]
+	for _, data := range [][]byte{whole, bare} {
+		if has, err := check(data); err != nil || has != (len(data) == len(whole)) {
+			t.Fatalf("an intact file: checksum %t, %v", has, err)
+		}
+	}
+	for seed := range uint64(300) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		size := random.IntN(len(bare))
+		size -= size % []int{1, 32, 512, 4096}[seed%4]
+		if _, err := check(whole[:size]); err == nil && !maps.Equal(values(t, path), want) { // the end of a file can be unused
+			t.Errorf("the first %d bytes are accepted", size)
+		}
+		flipped := slices.Clone(whole)
+		flipped[size-size%4096+random.IntN(100)] ^= 1 << random.IntN(8) // pages start with their structure
+		if _, err := check(flipped); err == nil {
+			t.Errorf("seed %d: a flipped bit is accepted", seed)
+		}
+		if _, err := check(flipped[:len(bare)]); err == nil {
+			values(t, path) // fails unless every record can be read
+		}
+	}
+}
+
+func TestCheckFile_RefusesCycleOfPages(t *testing.T) {
+	path, root := manyChanges(t), uint64(0)
+	viewFile(path, func(tx *bolt.Tx) error { root = uint64(tx.Bucket(keyBucket).Root()); return nil })
+	data, _ := os.ReadFile(path)
+	binary.NativeEndian.PutUint64(data[int(root)*os.Getpagesize()+24:], root)
+	os.WriteFile(path, data[:len(data)-sha256.Size], 0o600)
+	if _, err := CheckFile(path); !strings.Contains(fmt.Sprint(err), "reference to page") {
+		t.Error(err)
+	}
+}
+
+func TestListsOneMember(t *testing.T) {
+	path := manyChanges(t)
+	for members := range 3 {
+		if got := ListsOneMember(path); got != (members == 1) {
+			t.Errorf("%d members: %t", members, got)
+		}
+		edit(t, path, func(tx *bolt.Tx) error {
+			b, _ := tx.CreateBucketIfNotExists(membersBucket)
+			return b.Put([]byte{byte(members)}, []byte("{}"))
+		})
+	}
+}
+
+func TestDropHistory_KeepsOnlyLiveKeys(t *testing.T) {
+	e := &fakeEtcd{t: t, auth: 3, changed: make(chan struct{})}
+	e.put("old", "deleted", "kept")
+	e.commit(&mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("deleted")}})
+	for i := range int64(250) {
+		e.put(strings.Repeat(number(1000+i), 20_000), number(i%50)) // more than one transaction
+	}
+	d, err := e.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.File.Close()
+	path := d.File.(*os.File).Name()
+	want := values(t, path)
+	delete(want, "deleted")
+	if err := DropHistory(path, 1<<30); err != nil {
+		t.Fatal(err)
+	}
+	size, _ := FileSize(path)
+	after, err := Inspect(path, 0)
+	if err != nil || size > 6e6 || after.Revision != d.Revision || after.AuthRevision != 3 || !maps.Equal(values(t, path), want) {
+		t.Errorf("5 MB of keys take %d bytes, or differ: %+v, %v", size, after, err)
+	}
+}
+
+func TestBuild_LeavesOutRevokedLeases(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.etcd.leases = map[int64]int64{1: 60} // without a key
+		b.write(3, 0)
+		_, stop := b.run()
+		time.Sleep(time.Second)
+		b.attach("a", 2, 60)
+		b.attach("b", 3, 60)
+		b.revoke(2, "a")
+		stop()
+		edit(t, b.restored(), func(tx *bolt.Tx) error {
+			for id, want := range map[int64]bool{1: true, 2: false, 3: true} {
+				if exists := tx.Bucket(leaseBucket).Get(leaseKey(id)) != nil; exists != want {
+					t.Errorf("lease %d exists: %t", id, exists)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+func TestCompareFile_AgreesWithCompare(t *testing.T) {
+	path := manyChanges(t)
+	then, err := ReadKeys(path, "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(50) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var now []*mvccpb.KeyValue
+		for _, kv := range then { // unchanged, changed, replaced by another key, or deleted
+			now = append(now, [][]*mvccpb.KeyValue{{kv}, {{Key: kv.Key}}, {{Key: append(slices.Clone(kv.Key), 0)}}, nil}[random.IntN(4)]...)
+		}
+		var got []Difference
+		read := func(each func(*mvccpb.KeyValue) bool) error { slices.Values(now)(each); return nil }
+		err := CompareFile(path, "a", read, func(d Difference) error { got = append(got, d); return nil })
+		if want := Compare(now, then); err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Fatalf("seed %d: %v\n%v, want\n%v", seed, err, got, want)
+		}
+	}
+	// Keys that could not be read must not look deleted.
+	err = CompareFile(path, "a", func(func(*mvccpb.KeyValue) bool) error { return errDown }, func(d Difference) error { t.Error(d); return nil })
+	if err == nil {
+		t.Error("a failed read is no error")
+	}
+}
