@@ -18,6 +18,8 @@ type AsideData interface {
 	// Compare compares one with the cluster. An error means that the cluster could not be read.
 	// Data that cannot be read is a finding.
 	Compare(ctx context.Context, d states.AsideData, endpoint string) (archive.Finding, error)
+	// IsAlone returns [archive.Finding.Alone] without a comparison.
+	IsAlone(d states.AsideData) bool
 	// Pack writes all its files.
 	Pack(d states.AsideData, to io.Writer) error
 	// Keep stores its review, and moves it to kept/.
@@ -191,7 +193,7 @@ func (r *review) run(ctx context.Context, d states.AsideData) error {
 
 func (r *review) compare(ctx context.Context, d states.AsideData) (archive.Finding, error) {
 	if r.endpoint == "" {
-		return archive.Finding{Unknown: "its instance was terminated before it was compared"}, nil
+		return archive.Finding{Unknown: "its instance was terminated before it was compared", Alone: r.Aside.IsAlone(d)}, nil
 	}
 	return r.Aside.Compare(ctx, d, r.endpoint)
 }

@@ -30,6 +30,8 @@ func (s *shelf) Compare(ctx context.Context, _ states.AsideData, _ string) (arch
 	return s.compare(ctx)
 }
 
+func (s *shelf) IsAlone(d states.AsideData) bool { return d.Name == "forced" }
+
 func (s *shelf) Pack(states.AsideData, io.Writer) error { return nil }
 
 func (s *shelf) Keep(d states.AsideData) error {
@@ -124,4 +126,17 @@ func TestReviewer_StopsComparingToCopy(t *testing.T) {
 			t.Errorf("after %s: %s", time.Since(begun), got)
 		}
 	})
+}
+
+// The daemon that saw the forced server may have been restarted before the data was set aside.
+func TestReviewer_ReportsForcedDataOfTerminatingInstance(t *testing.T) {
+	for name, want := range map[string]string{"forced": "copied to kept/", "removed": "copied to set-aside/"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &shelf{data: []states.AsideData{{Name: name}}}
+			s.reviewer(true).Start("i-a", 7, "")
+			if got := s.outcome(); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: %s", name, got)
+			}
+		})
+	}
 }

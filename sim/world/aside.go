@@ -45,6 +45,11 @@ func (a asideData) Compare(ctx context.Context, d states.AsideData, endpoint str
 	return f, err
 }
 
+func (a asideData) IsAlone(d states.AsideData) bool {
+	contents, _, _ := a.ReadAside(d.Name) // nil if it cannot be read
+	return contents != nil && contents.Members == 1
+}
+
 // Pack writes an [etcdfake.Content] as JSON.
 func (a asideData) Pack(d states.AsideData, to io.Writer) error {
 	content, err := a.ContentAside(d.Name)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -50,6 +51,11 @@ func (d Data) Compare(ctx context.Context, a states.AsideData, endpoint string) 
 		return archive.Finding{}, fmt.Errorf("the comparison has printed no result: %q", lines[len(lines)-1])
 	}
 	return *result.Finding, nil
+}
+
+// IsAlone reports whether the database lists a single member.
+func (d Data) IsAlone(a states.AsideData) bool {
+	return archive.ListsOneMember(filepath.Join(datadir.EtcdDirIn(d.AsidePath(a)), "member", "snap", "db"))
 }
 
 // Pack writes a directory as [Pack] does.
