@@ -85,7 +85,7 @@ for any user, also for root. etcd accepts a certificate until it expires.`,
 	flags.SortFlags = false
 	flags.StringVar(&f.user, "user", "", "user of etcd, which becomes the common name")
 	flags.StringVar(&f.from, "from", "", "address of a cluster that knows your IAM role, as HOST or HOST:PORT")
-	flags.DurationVar(&f.every, "every", 0, "with --from: keep running, and renew the certificate after this time, such as 8h")
+	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate after this time, such as 8h")
 	flags.BoolVar(&f.noUser, "no-user", false, "for a client that gives a password, or while authentication is off")
 	flags.StringVar(&f.dir, "dir", ".", "directory for the files")
 	flags.IntVar(&f.days, "days", 90, "how long the certificate is valid")

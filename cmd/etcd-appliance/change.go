@@ -31,7 +31,7 @@ type changeFlags struct {
 func (f *changeFlags) addFlags(flags *pflag.FlagSet) {
 	f.members.Add(flags, config.Usage{"group", "name of the auto-scaling group (default: that of this instance)"})
 	operator.AddAlso(flags, &f.also)
-	flags.DurationVar(&f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
+	config.DurationVar(flags, &f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 }
 

@@ -99,7 +99,7 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 	})
 	operator.AddAlso(flags, &f.also)
 	addNameserver(flags, &f.nameserver)
-	flags.DurationVar(&f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
+	config.DurationVar(flags, &f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/slow"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
@@ -64,7 +65,7 @@ It only reads the metrics of etcd. Run it while the cluster is slow.`,
 		},
 	}
 	o.Add(cmd.Flags())
-	cmd.Flags().DurationVar(&measure, "for", measure, "how long to measure")
+	config.DurationVar(cmd.Flags(), &measure, "for", measure, "how long to measure")
 	return cmd
 }
 

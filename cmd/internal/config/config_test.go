@@ -457,7 +457,7 @@ func TestParseDuration(t *testing.T) {
 	for text, want := range map[string]string{
 		"250ms": "250ms", "40s": "40s", "40 s": "40s", "30sec": "30s", "90 seconds": "1m30s", "5min": "5m0s", "1 minute": "1m0s", "1h 30min": "1h30m0s", "2hrs": "2h0m0s", "1.5h": "1h30m0s",
 		"1d": "24h0m0s", "7 days": "168h0m0s",
-		"": "0s", "40": "0s", "0s": "0s", "-1m": "0s", "5 apples": "0s", "day": "0s", "1d 2h": "0s", "99999999d": "0s", "5M": "0s",
+		"": "0s", "40": "0s", "0s": "0s", "-1m": "0s", "5 apples": "0s", "day": "0s", "1d 2h": "26h0m0s", "99999999d": "0s", "5M": "0s",
 	} {
 		if got, err := ParseDuration(text); got.String() != want || (err != nil) != (want == "0s") {
 			t.Errorf("%q: %s, %v; want %s", text, got, err, want)

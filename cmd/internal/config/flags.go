@@ -210,21 +210,6 @@ func ParseCount(text string) (int, error) {
 	return n, nil
 }
 
-var (
-	unitWord  = regexp.MustCompile(`(second|sec|minute|min|hour|hr)s?`)
-	wholeDays = regexp.MustCompile(`^([0-9]{1,4})d(ays?)?$`)
-)
-
-// parseDuration also accepts the durations of systemd that Go does not know, such as 5min, 1h 30min and 7 days.
-func parseDuration(text string) (time.Duration, error) {
-	text = unitWord.ReplaceAllStringFunc(strings.ReplaceAll(text, " ", ""), func(word string) string { return word[:1] })
-	if days := wholeDays.FindStringSubmatch(text); days != nil {
-		n, err := strconv.Atoi(days[1])
-		return time.Duration(n) * 24 * time.Hour, err
-	}
-	return time.ParseDuration(text)
-}
-
 func ParseDuration(text string) (time.Duration, error) {
 	d, err := parseDuration(text)
 	if err != nil || d <= 0 {
