@@ -35,7 +35,7 @@ func (t *turn) discoverStray(o origin) verdict {
 		v.report(o.code(), v.why)
 	case free || t.Cluster.Known == Yes && t.Cluster.At.After(later(t.entered, t.Process.Exited)): // an older list may come from this very server
 		v.why += ": setting it aside"
-		v.commands = []Command{SetAsideData{Why: o.label(t), Keep: o != replaced || !t.Claim.Record.isAutomatic()}}
+		v.commands = []Command{SetAsideData{Why: o.label(t), Keep: o != replaced || !t.Claim.Record.IsAutomatic()}}
 	default:
 		v.why += ": keeping it, because no cluster with a quorum was found"
 		if t.Now.Sub(t.entered) > memberListTimeout { // the remedy would be wrong while a cluster can still be found

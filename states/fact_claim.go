@@ -185,5 +185,5 @@ func (r *ClaimRecord) RestoredOn(instance ClaimMember, token string, from Restor
 // field for that, because a release does not update a claim with a field that it does not know.
 const automatic = "-auto"
 
-// isAutomatic reports whether no operator has confirmed what the cluster of the claim has lost.
-func (r *ClaimRecord) isAutomatic() bool { return strings.HasSuffix(r.Token, automatic) }
+// IsAutomatic reports whether no operator has confirmed what the cluster of the claim has lost.
+func (r *ClaimRecord) IsAutomatic() bool { return strings.HasSuffix(r.Token, automatic) }

@@ -29,7 +29,7 @@ func (t *turn) reviewData(v *verdict) {
 // was never closed may have served, and archived, while its leader could not reach Route53.
 func (t *turn) noteEarlierData(v *verdict) {
 	r := &t.Claim.Record
-	if t.Archive.Running && t.Aside.Noted != t.Cluster.ID && r.isAutomatic() && t.claimIsOurs() {
+	if t.Archive.Running && t.Aside.Noted != t.Cluster.ID && r.IsAutomatic() && t.claimIsOurs() {
 		v.commands = append(v.commands, NoteEarlierData{Cluster: t.Cluster.ID, Folders: len(r.Replaced) == 0})
 	}
 }

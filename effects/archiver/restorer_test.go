@@ -109,3 +109,26 @@ func TestServerFor(t *testing.T) {
 		t.Errorf("no server can read the data, and it chooses %s", got)
 	}
 }
+
+func TestRestore_FallsBackToStagedData(t *testing.T) {
+	archived := snapshots{names: []string{"snapshot/" + archive.ClusterID(7) + "/00000000000000000001-20261220T000000Z.db.zst"}}
+	for name, test := range map[string]struct {
+		revision int64
+		store    snapshots
+		want     string
+	}{
+		"a fixed revision":                {1, archived, "staged"},
+		"the newest":                      {0, archived, archive.ClusterID(7)},
+		"the newest, and no archive left": {0, snapshots{}, "staged"},
+	} {
+		bench := &bench{now: time.Unix(1e9, 0)}
+		p, data := bench.ports(), &histories{}
+		p.Store, p.Data = test.store, data
+		p.Servers = func() ([]states.MinorVersion, error) { return []states.MinorVersion{{Major: 3, Minor: 7}}, nil }
+		p.Staged = func(string) Database { return &built{placed: func() { data.placed = "staged" }} }
+		New(p).Restore(states.RestoreData{Clusters: []uint64{7}, Revision: test.revision})
+		if bench.run(); data.placed != test.want {
+			t.Errorf("%s: it has restored %q", name, data.placed)
+		}
+	}
+}

@@ -56,6 +56,18 @@ func variable(flag string) string {
 	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
+// Quota returns the quota that a server gets with these options.
+func (o *Options) Quota() int64 {
+	own := quota(o)
+	if own == "" && o.PassEnv {
+		own = os.Getenv(variable("quota-backend-bytes"))
+	}
+	if size := quotaOf(append([]string{"--quota-backend-bytes=" + own}, o.ExtraArgs...)); size > 0 {
+		return size
+	}
+	return math.MaxInt64 // a negative value turns it off
+}
+
 func quota(o *Options) string {
 	if o.given("quota-backend-bytes") {
 		return ""
