@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -148,7 +147,7 @@ func startMotoS3(ctx context.Context, t *testing.T, bucket string) string {
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	endpoint := "http://" + net.JoinHostPort(motoHost, port)
-	client := s3.New(s3.Options{Region: "us-east-1", BaseEndpoint: &endpoint, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider("test", "test", "")})
+	client := motoS3(endpoint)
 	eventually(ctx, t, func() error {
 		_, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
 		return err

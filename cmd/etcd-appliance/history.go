@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,12 +20,12 @@ import (
 
 func newHistoryCommand() *cobra.Command {
 	var prefix, cluster string
-	since := time.Now().Add(-24 * time.Hour)
+	since := pastTime{time.Now().Add(-24 * time.Hour), "24h"}
 	cmd := &cobra.Command{
 		Use:   "history {KEY | --prefix PREFIX} [s3://BUCKET/PREFIX]",
 		Short: "show each archived change of a key or a prefix",
 		Long: `Show each archived change of a key, or of all keys with a prefix: when it was made, the
-revision, and the new value.`,
+revision, and the new value. The history continues across restores.`,
 		Example: "  etcd-appliance history /prod/database s3://my-backups/prod\n  etcd-appliance history --prefix /prod/ --since 90m s3://my-backups/prod",
 		Args: func(cmd *cobra.Command, args []string) error {
 			keys, from := splitLocation(args)
@@ -42,32 +43,51 @@ revision, and the new value.`,
 			wanted := func(key string) bool {
 				return len(keys) == 0 && strings.HasPrefix(key, prefix) || len(keys) == 1 && key == keys[0]
 			}
-			nameArchived(cmd, store, cluster)
-			found := false
-			out := cmd.OutOrStdout()
-			err = archive.Changes(cmd.Context(), store, cluster, since, func(r archive.Revision) error {
-				if r.Header.Gap && r.Header.Last > 1 { // the first revision of a cluster has no change
-					fmt.Fprintf(out, "%s UTC  revisions %d to %d are not archived\n", operator.UTC(r.Time()), r.Header.First, r.Header.Last)
-				}
-				for _, e := range r.Events {
-					if at := r.Time(); wanted(string(e.GetKv().GetKey())) && !at.Before(since.Truncate(time.Second)) {
-						found = true
-						printChange(out, at, r.Revision, e)
-					}
-				}
-				return nil
-			})
-			if err == nil && !found {
-				fmt.Fprintf(cmd.ErrOrStderr(), "no changes since %s UTC; choose an earlier time with --since\n", operator.UTC(since))
-			}
-			return operator.ExplainArchive(err)
+			return operator.ExplainArchive(printChanges(cmd, store, cluster, since.Time, wanted))
 		},
 	}
 	cmd.Flags().StringVar(&prefix, "prefix", "", "show all keys with this prefix")
-	cmd.Flags().Var((*pastTime)(&since), "since", "a time in UTC, or how long ago, like 90m")
-	cmd.Flags().Lookup("since").DefValue = "24h"
+	cmd.Flags().Var(&since, "since", "a time in UTC, or how long ago, like 90m")
 	addCluster(cmd.Flags(), &cluster)
 	return cmd
+}
+
+// printChanges prints the changes of all archived clusters whose ID starts with a text.
+func printChanges(cmd *cobra.Command, store *archive.Bucket, cluster string, since time.Time, wanted func(key string) bool) error {
+	histories, err := archive.Histories(cmd.Context(), store)
+	if err != nil {
+		return err
+	}
+	if histories = slices.DeleteFunc(histories, func(h *archive.History) bool { return !strings.HasPrefix(h.ID(), cluster) }); len(histories) == 0 {
+		return archive.ErrEmpty
+	}
+	found, out := false, cmd.OutOrStdout()
+	show := func(r archive.Revision) error {
+		if r.Header.Gap && r.Header.Last > 1 { // the first revision of a cluster has no change
+			fmt.Fprintf(out, "%s UTC  revisions %d to %d are not archived\n", operator.UTC(r.Time()), r.Header.First, r.Header.Last)
+		}
+		for _, e := range r.Events {
+			if at := r.Time(); wanted(string(e.GetKv().GetKey())) && !at.Before(since.Truncate(time.Second)) {
+				found = true
+				printChange(out, at, r.Revision, e)
+			}
+		}
+		return nil
+	}
+	for i, h := range histories {
+		last, end := h.Last()
+		if end.Before(since) && i < len(histories)-1 {
+			continue
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "cluster %s in %s, archived up to revision %d of %s UTC\n", h.Folder, operator.URL(store), last, operator.UTC(end))
+		if err := archive.Changes(cmd.Context(), store, h.ID(), since, show); err != nil {
+			return err
+		}
+	}
+	if !found {
+		fmt.Fprintf(cmd.ErrOrStderr(), "no changes since %s UTC are archived; choose an earlier time with --since\n", operator.UTC(since))
+	}
+	return nil
 }
 
 // splitLocation separates keys from the URL of an archive after them.

@@ -115,12 +115,14 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 
 // compareFolder compares the end of a history in the archive.
 func (d *keptDiff) compareFolder(ctx context.Context, c *kept.Comparison, folder string) (f archive.Finding, err error) {
-	plan, err := archive.NewPlan(ctx, d.store, archive.Target{Folder: folder})
-	if err == nil {
-		err = plan.BuildTemp(ctx, d.etcd.Dir, nil, func(path string) (err error) {
+	plan, err := archive.Rebuild(ctx, d.store, archive.Target{Folder: folder}, func(p *archive.Plan) error {
+		return p.BuildTemp(ctx, d.etcd.Dir, nil, func(path string) (err error) {
 			f, err = c.Database(ctx, path)
 			return err
 		})
+	})
+	if err == nil && f.Unknown == "" {
+		f.Unknown = plan.Bypassed
 	}
 	return f, operator.ExplainArchive(err)
 }

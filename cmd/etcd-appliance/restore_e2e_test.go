@@ -222,19 +222,7 @@ func TestRestore_ReplacesRunningCluster(t *testing.T) {
 	}
 
 	cmd := c.on(&chosen, "restore", "--cluster", fmt.Sprintf("--revision=%d", revision-1), archiveURL+"/")
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	output, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd.Stderr = cmd.Stdout
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	said := &transcript{t: t, from: bufio.NewReader(output)}
+	in, said := converse(t, cmd)
 	said.until("Replace the cluster? [y/N] ")
 	fmt.Fprintln(in, "y")
 	begin := time.Now()

@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,13 +22,14 @@ import (
 func newRevertCommand() *cobra.Command {
 	var e operator.EtcdFlags
 	var target archive.Target
-	var prefix string
-	var apply bool
+	var at pastTime
+	var r reverter
 	cmd := &cobra.Command{
 		Use:   "revert --prefix PREFIX --at TIME [s3://BUCKET/PREFIX]",
 		Short: "restore old values of some keys in a running cluster",
 		Long: `Show how the keys with a prefix have changed since a moment. With --apply, write the old
-values back. Other keys do not change, and nothing restarts.
+values back, and delete the keys that were created since, unless you add --no-delete.
+Other keys do not change, and nothing restarts.
 
 If a client changes a key at the same time, the command does not overwrite it, and reverts the
 others. It ignores keys with a lease, because they belong to a client that keeps them alive.`,
@@ -45,62 +46,16 @@ others. It ignores keys with a lease, because they belong to a client that keeps
 			}
 			defer cluster.Close()
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s, and the archive in %s\n", cluster, operator.URL(store))
-			own, foreign := archive.FolderOf(cmd.Context(), store, cluster)
-			target.Live = cluster
-			if target.Cluster == "" {
-				if foreign != nil {
-					return operator.ExplainArchive(fmt.Errorf("find the archive of this cluster: %w", foreign))
-				}
-				target.Folder = own
-			}
-			plan, err := archive.NewPlan(cmd.Context(), store, target)
-			if err != nil {
-				return operator.ExplainArchive(fmt.Errorf("find the revision: %w", err))
-			}
-			if plan.Folder != own {
-				fmt.Fprintf(cmd.ErrOrStderr(), "the old values are those of cluster %s\n", plan.Folder)
-			}
-			var then []*mvccpb.KeyValue
-			progress, done := operator.ShowProgress(cmd.ErrOrStderr())
-			err = plan.BuildTemp(cmd.Context(), e.Dir, progress, func(path string) error {
-				if foreign = nil; plan.Folder != own { // it can be the archive of the cluster before a restore
-					foreign = archive.Inherited(cmd.Context(), cluster, path)
-				}
-				then, err = archive.ReadKeys(path, prefix)
-				return err
-			})
-			done()
-			if err != nil {
-				return operator.ExplainArchive(err)
-			}
-			if foreign != nil && apply {
-				return cli.WithHint(fmt.Errorf("nothing was changed, because the archive of cluster %s may be that of another cluster: %w", plan.Folder, foreign),
-					"check --cluster-id, --endpoints and the URL; etcd-appliance restore --out writes all old values to a file")
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "compared with revision %d of %s UTC\n", plan.Revision, operator.UTC(plan.Time))
-			now, err := cluster.Keys(cmd.Context(), prefix)
-			if err != nil {
-				return fmt.Errorf("read the keys: %w", err)
-			}
-			list := revertible(cmd.OutOrStdout(), archive.Compare(now, then), prefix)
-			switch {
-			case len(list) == 0:
-				fmt.Fprintf(cmd.OutOrStdout(), "nothing to revert: the keys are as they were at revision %d\n", plan.Revision)
-				return nil
-			case foreign != nil:
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: --apply would refuse this, because it may be the archive of another cluster: %v\n", foreign)
-				return nil
-			case !apply:
-				fmt.Fprintf(cmd.OutOrStdout(), "%s to revert to revision %d; nothing was changed: add --apply\n", plural(len(list), "key", "keys"), plan.Revision)
-				return nil
-			}
-			return revertKeys(cmd.Context(), cluster, list, cmd.OutOrStdout())
+			target.Time, target.Live = at.Time, cluster
+			r.to, r.out = cluster, cmd.OutOrStdout()
+			return operator.ExplainArchive(r.run(cmd, cluster, store, target, e.Dir))
 		},
 	}
 	e.Add(cmd.Flags())
-	cmd.Flags().StringVar(&prefix, "prefix", "", "revert the keys with this prefix")
-	cmd.Flags().Var((*pastTime)(&target.Time), "at", "a time in UTC, or how long ago, like 90m")
-	cmd.Flags().BoolVar(&apply, "apply", false, "write the old values")
+	cmd.Flags().StringVar(&r.prefix, "prefix", "", "revert the keys with this prefix")
+	cmd.Flags().Var(&at, "at", "a time in UTC, or how long ago, like 90m")
+	cmd.Flags().BoolVar(&r.apply, "apply", false, "write the old values")
+	cmd.Flags().BoolVar(&r.noDelete, "no-delete", false, "keep the keys that were created since")
 	addCluster(cmd.Flags(), &target.Cluster)
 	for _, name := range []string{"prefix", "at"} {
 		if err := cmd.MarkFlagRequired(name); err != nil {
@@ -110,55 +65,163 @@ others. It ignores keys with a lease, because they belong to a client that keeps
 	return cmd
 }
 
-// revertible prints the differences, and returns those that can be reverted.
-func revertible(w io.Writer, list []archive.Difference, prefix string) []archive.Difference {
-	return slices.DeleteFunc(list, func(d archive.Difference) bool {
-		if strings.HasPrefix(d.Key, effects.KeyPrefix) && !strings.HasPrefix(prefix, effects.KeyPrefix) {
-			return true // an old lock would block the daemons
-		}
-		key := readable([]byte(d.Key))
-		switch {
-		case d.Leased():
-			fmt.Fprintf(w, "  %s: ignored, because it has a lease\n", key)
-		case d.Now == nil:
-			fmt.Fprintf(w, "+ %s = %s\n", key, readable(d.Then.GetValue()))
-		case d.Then == nil:
-			fmt.Fprintf(w, "- %s (now %s)\n", key, readable(d.Now.GetValue()))
-		default:
-			fmt.Fprintf(w, "~ %s = %s (now %s)\n", key, readable(d.Then.GetValue()), readable(d.Now.GetValue()))
-		}
-		return d.Leased()
-	})
+// reverter prints differences, and reverts them as they are found: a prefix can be larger than memory.
+type reverter struct {
+	prefix          string
+	apply, noDelete bool
+	out             io.Writer
+	to              interface {
+		Revert(ctx context.Context, list []archive.Difference) (bool, error)
+	}
+
+	batch []archive.Difference
+	size  int // of the old and new values in the batch
+
+	restored, deleted, skipped, failed int
 }
 
-// revertKeys writes the old values back. If the server refuses a transaction, it tries halves of it,
-// down to single keys: the server can have a low --max-txn-ops, and a client can have changed a key.
-func revertKeys(ctx context.Context, to interface {
-	Revert(ctx context.Context, list []archive.Difference) (bool, error)
-}, list []archive.Difference, w io.Writer) error {
-	reverted := 0
-	for batches := archive.Batches(list); len(batches) > 0; {
-		batch := batches[0]
-		batches = batches[1:]
-		done, err := to.Revert(ctx, batch)
-		switch half := len(batch) / 2; {
-		case err == nil && done:
-			reverted += len(batch)
-		case err != nil && !isRefusal(err):
-			return cli.WithHint(fmt.Errorf("reverted %d of %d keys: %w", reverted, len(list), err), seeRest)
-		case half > 0:
-			batches = append([][]archive.Difference{batch[:half], batch[half:]}, batches...)
-		default:
-			if err == nil {
-				err = errors.New("a client has changed it at the same time")
+func (r *reverter) run(cmd *cobra.Command, cluster *operator.Cluster, store archive.Store, target archive.Target, dir string) error {
+	ctx := cmd.Context()
+	own, err := archive.FolderOf(ctx, store, cluster)
+	if target.Cluster == "" {
+		if err != nil {
+			return fmt.Errorf("find the archive of this cluster: %w", err)
+		}
+		target.Folder = own
+	}
+	progress, done := operator.ShowProgress(cmd.ErrOrStderr())
+	defer done()
+	_, err = archive.Rebuild(ctx, store, target, func(p *archive.Plan) error {
+		return p.BuildTemp(ctx, dir, progress, func(path string) error {
+			done()
+			if p.Folder != own {
+				if err := r.checkInherited(cmd, cluster, p.Folder, path); err != nil {
+					return err
+				}
 			}
-			fmt.Fprintf(w, "  %s: not reverted: %v\n", readable([]byte(batch[0].Key)), err)
+			warnGap(cmd.ErrOrStderr(), p)
+			fmt.Fprintf(r.out, "compared with revision %d of %s UTC\n", p.Revision, operator.UTC(p.Time))
+			read := func(each func(*mvccpb.KeyValue) bool) error { return cluster.RangePrefix(ctx, r.prefix, 0, each) }
+			return r.finish(ctx, p.Revision, archive.CompareFile(path, r.prefix, read, func(d archive.Difference) error { return r.add(ctx, d) }))
+		})
+	})
+	return err
+}
+
+// checkInherited refuses old values from another folder, unless the cluster was restored from it.
+func (r *reverter) checkInherited(cmd *cobra.Command, cluster archive.Etcd, folder, path string) error {
+	fmt.Fprintf(cmd.ErrOrStderr(), "the old values are those of cluster %s\n", folder)
+	foreign := archive.Inherited(cmd.Context(), cluster, path)
+	if foreign != nil && r.apply {
+		return cli.WithHint(fmt.Errorf("nothing was changed, because the archive of cluster %s may be that of another cluster: %w", folder, foreign),
+			"check --cluster-id, --endpoints and the URL; etcd-appliance restore --out writes all old values to a file")
+	}
+	if foreign != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: --apply would refuse this, because it may be the archive of another cluster: %v\n", foreign)
+	}
+	return nil
+}
+
+// whySkipped returns why a key is not reverted; empty if it is.
+func (r *reverter) whySkipped(d *archive.Difference) string {
+	switch {
+	case strings.HasPrefix(d.Key, effects.KeyPrefix) && !strings.HasPrefix(r.prefix, effects.KeyPrefix):
+		return "it belongs to etcd-appliance; to revert it, name it with --prefix" // an old lock would block the daemons
+	case d.Leased():
+		return "it has a lease"
+	case d.Then == nil && r.noDelete:
+		return "it is newer"
+	}
+	return ""
+}
+
+// add prints a difference, and reverts it soon.
+func (r *reverter) add(ctx context.Context, d archive.Difference) error {
+	switch key, why := readable([]byte(d.Key)), r.whySkipped(&d); {
+	case why != "":
+		fmt.Fprintf(r.out, "  %s: ignored, because %s\n", key, why)
+		r.skipped++
+		return nil
+	case d.Now == nil:
+		fmt.Fprintf(r.out, "+ %s = %s\n", key, readable(d.Then.GetValue()))
+	case d.Then == nil:
+		fmt.Fprintf(r.out, "- %s (now %s)\n", key, readable(d.Now.GetValue()))
+	default:
+		fmt.Fprintf(r.out, "~ %s = %s (now %s)\n", key, readable(d.Then.GetValue()), readable(d.Now.GetValue()))
+	}
+	r.batch, r.size = append(r.batch, d), r.size+len(d.Then.GetValue())+len(d.Now.GetValue())
+	if len(r.batch) < 1000 && r.size < 8<<20 {
+		return nil
+	}
+	return r.flush(ctx)
+}
+
+func (r *reverter) flush(ctx context.Context) error {
+	for _, batch := range archive.Batches(r.batch) {
+		if err := r.write(ctx, batch); err != nil {
+			return err
 		}
 	}
-	if reverted < len(list) {
-		return cli.WithHint(fmt.Errorf("reverted %d of %d keys", reverted, len(list)), seeRest)
+	r.batch, r.size = nil, 0
+	return nil
+}
+
+// write reverts keys in one transaction. If the server refuses it, it tries halves, down to single
+// keys: the server can have a low --max-txn-ops, and a client can have changed a key.
+func (r *reverter) write(ctx context.Context, batch []archive.Difference) (err error) {
+	done := true
+	if r.apply {
+		done, err = r.to.Revert(ctx, batch)
 	}
-	fmt.Fprintf(w, "reverted %s\n", plural(reverted, "key", "keys"))
+	switch half := len(batch) / 2; {
+	case err == nil && done:
+		for _, d := range batch {
+			if d.Then == nil {
+				r.deleted++
+			} else {
+				r.restored++
+			}
+		}
+	case err != nil && !isRefusal(err):
+		return err
+	case half > 0:
+		if err := r.write(ctx, batch[:half]); err != nil {
+			return err
+		}
+		return r.write(ctx, batch[half:])
+	default:
+		r.failed++
+		fmt.Fprintf(r.out, "  %s: not reverted: %v\n", readable([]byte(batch[0].Key)), cmp.Or(err, errChangedMeanwhile))
+	}
+	return nil
+}
+
+var errChangedMeanwhile = errors.New("a client has changed it at the same time")
+
+// finish writes the last keys unless the comparison has failed, and prints or returns the result.
+func (r *reverter) finish(ctx context.Context, revision int64, err error) error {
+	if err == nil {
+		err = r.flush(ctx)
+	}
+	all := r.restored + r.deleted
+	counts := fmt.Sprintf("%d restored, %d deleted, %d skipped", r.restored, r.deleted, r.skipped)
+	switch keys := plural(all, "key", "keys"); {
+	case err != nil && !r.apply:
+		return fmt.Errorf("read the keys: %w", err)
+	case err != nil:
+		return cli.WithHint(fmt.Errorf("stopped after %s (%s): %w", keys, counts, err), seeRest)
+	case r.failed > 0:
+		return cli.WithHint(fmt.Errorf("reverted %d of %d keys (%s)", all, all+r.failed, counts), seeRest)
+	case all == 0 && r.skipped == 0:
+		fmt.Fprintf(r.out, "nothing to revert: the keys are as they were at revision %d\n", revision)
+	case all == 0:
+		fmt.Fprintf(r.out, "nothing to revert: %d skipped\n", r.skipped)
+	case r.apply:
+		fmt.Fprintf(r.out, "reverted %s (%s)\n", keys, counts)
+	default:
+		fmt.Fprintf(r.out, "%s to revert to revision %d (%d to restore, %d to delete, %d skipped); nothing was changed: add --apply\n",
+			keys, revision, r.restored, r.deleted, r.skipped)
+	}
 	return nil
 }
 

@@ -94,6 +94,15 @@ func (c *Claim) Cluster() uint64 {
 
 // RestoreOn lets the daemon of an instance replace the running cluster by one with other data.
 func (c *Claim) RestoreOn(ctx context.Context, instance states.ClaimMember, from states.Restore, running uint64) error {
-	token := fmt.Sprintf("%s-%s-%d", c.name, instance.ID, time.Now().Unix())
+	return c.RestoreAs(ctx, c.NewToken(instance.ID), instance, from, running)
+}
+
+// NewToken returns the token for a cluster that starts on an instance.
+func (c *Claim) NewToken(instance string) string {
+	return fmt.Sprintf("%s-%s-%d", c.name, instance, time.Now().Unix())
+}
+
+// RestoreAs is [Claim.RestoreOn] for data that was staged with a token.
+func (c *Claim) RestoreAs(ctx context.Context, token string, instance states.ClaimMember, from states.Restore, running uint64) error {
 	return c.Replace(ctx, c.Record.RestoredOn(instance, token, from, c.Cluster(), running))
 }

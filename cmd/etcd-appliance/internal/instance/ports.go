@@ -23,7 +23,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdutl"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
@@ -98,7 +97,8 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 			}
 			return stopped, func() { _ = stopped.Close() }, nil
 		},
-		Data:    etcdutl.Databases{Dir: dir, Program: etcdutl.Path(c.EtcdDir), PeerPort: c.PeerPort, PeerTLS: c.TLS.Peers.Cert != ""},
+		Data:    connect.Databases(c, dir),
+		Staged:  connect.Databases(c, dir).Staged,
 		Aside:   kept.Data{Dir: dir, Program: "/proc/self/exe", Flags: func(endpoint string) []string { return etcdArguments(c, endpoint) }},
 		Servers: c.Servers,
 		Verify: func(ctx context.Context, endpoint string) error {

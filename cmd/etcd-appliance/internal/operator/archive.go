@@ -197,19 +197,20 @@ func OpenArchive(ctx context.Context, args []string) (*archive.Bucket, error) {
 // URL returns that of an archive, for messages.
 func URL(b *archive.Bucket) string { return "s3://" + strings.TrimSuffix(b.Name+"/"+b.Prefix, "/") }
 
-// ShowProgress prints a progress line if the output is a terminal.
+// ShowProgress prints a progress line if the output is a terminal. A total of 0 is unknown.
 func ShowProgress(w io.Writer) (progress archive.Progress, done func()) {
 	file, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(file.Fd())) {
-		return nil, func() {}
+		return func(string, int64, int64) {}, func() {}
 	}
 	var last time.Time
 	return func(step string, now, total int64) {
-			if time.Since(last) < 100*time.Millisecond {
-				return
+			if total == 0 {
+				fmt.Fprintf(w, "\r\x1b[K%s ...", step)
+			} else if time.Since(last) >= 100*time.Millisecond {
+				last = time.Now()
+				fmt.Fprintf(w, "\r\x1b[K%s: %d%%", step, 100*now/total)
 			}
-			last = time.Now()
-			fmt.Fprintf(w, "\r\x1b[K%s: %d%%", step, 100*now/max(total, 1))
 		}, func() {
 			fmt.Fprint(w, "\r\x1b[K")
 		}
