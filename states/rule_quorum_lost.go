@@ -112,7 +112,9 @@ func (t *turn) reportQuorumLoss(v *verdict) {
 // back, its disk has the only data.
 func (t *turn) quorumLossText() string {
 	who := "this instance has a copy of the data"
-	votes := t.Disk.Joined || !t.Disk.Restored && votersIn(t.Cluster.Remaining).Has(t.Disk.Member) // the record can be lost
+	// The record can be lost. But a member that is starting on restored data must not ask for another recovery.
+	restoring := t.Claim.Record.State == ClaimPending && t.Claim.Record.Restore.Cluster != 0
+	votes := t.Disk.Joined || !restoring && votersIn(t.Cluster.Remaining).Has(t.Disk.Member)
 	switch newest := t.Cluster.newest(); {
 	case newest != nil:
 		who = newest.Key() + " has the newest data"
