@@ -54,7 +54,7 @@ func checkStructure(file *os.File) error {
 			return errors.New("it is not an etcd database")
 		}
 		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
-			if err := tree.check(uint64(b.Root())); err != nil {
+			if err := tree.checkBucket(b); err != nil {
 				return err
 			}
 			return checkRecords(name, b)
@@ -71,7 +71,7 @@ func ListsOneMember(path string) (alone bool) {
 	defer file.Close()
 	err = viewUntrusted(file, func(tx *bolt.Tx, tree *pageTree) error {
 		b := tx.Bucket(membersBucket)
-		alone = b != nil && tree.check(uint64(b.Root())) == nil && b.Stats().KeyN == 1
+		alone = b != nil && tree.checkBucket(b) == nil && b.Stats().KeyN == 1
 		return nil
 	})
 	return alone && err == nil
@@ -113,22 +113,38 @@ type pageTree struct {
 	seen     []bool
 }
 
+// checkBucket checks the pages of a bucket. A small one is a single page inside its parent. bbolt
+// takes any page that is no leaf for a branch, and such a page for its own child.
+func (t *pageTree) checkBucket(b *bolt.Bucket) error {
+	if b.Root() != 0 {
+		return t.check(uint64(b.Root()))
+	}
+	if b.Stats().InlineBucketInuse == 0 { // it counts only a leaf, with its header
+		return errors.New("the page of a small bucket is invalid")
+	}
+	return nil
+}
+
 // check visits a page and its children (bbolt internal/common/page.go).
 func (t *pageTree) check(id uint64) error {
-	const headerSize, elementSize, branchFlag = 16, 16, 1
-	if id == 0 { // a small bucket is stored in its parent
-		return nil
-	}
+	const headerSize, elementSize, branchFlag, leafFlag = 16, 16, 1, 2
 	if id >= uint64(len(t.seen)) || t.seen[id] {
 		return fmt.Errorf("a reference to page %d is invalid", id)
 	}
 	t.seen[id] = true
 	at := int64(id) * t.pageSize //nolint:gosec // within the file
 	var header [headerSize]byte
-	if _, err := t.file.ReadAt(header[:], at); err != nil || binary.NativeEndian.Uint16(header[8:]) != branchFlag {
+	if _, err := t.file.ReadAt(header[:], at); err != nil {
 		return err
 	}
-	elements := make([]byte, elementSize*int(binary.NativeEndian.Uint16(header[10:])))
+	flags, count := binary.NativeEndian.Uint16(header[8:]), binary.NativeEndian.Uint16(header[10:])
+	if flags == leafFlag {
+		return nil
+	}
+	if flags != branchFlag || count == 0 {
+		return fmt.Errorf("page %d is invalid", id)
+	}
+	elements := make([]byte, elementSize*int(count))
 	_, err := t.file.ReadAt(elements, at+headerSize)
 	for ; err == nil && len(elements) > 0; elements = elements[elementSize:] {
 		err = t.check(binary.NativeEndian.Uint64(elements[8:]))

@@ -144,3 +144,25 @@ func TestCompareFile_AgreesWithCompare(t *testing.T) {
 		t.Error("a failed read is no error")
 	}
 }
+
+func TestCheckFile_RefusesSmallBucketThatIsItsOwnChild(t *testing.T) {
+	const name = "a small bucket"
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bolt.Open(path, 0o600, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	db.Update(func(tx *bolt.Tx) error {
+		tx.CreateBucket(keyBucket)
+		_, err := tx.CreateBucket([]byte(name))
+		return err
+	})
+	db.Close()
+	data, _ := os.ReadFile(path)
+	_, after, _ := strings.Cut(string(data), name)
+	data[len(data)-len(after)+24] = 1 // the flags of its page
+	os.WriteFile(path, data, 0o600)
+	if _, err := CheckFile(path); !strings.Contains(fmt.Sprint(err), "small bucket") {
+		t.Error(err)
+	}
+}
