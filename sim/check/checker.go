@@ -79,7 +79,6 @@ type daemon struct {
 type instance struct {
 	stopped   bool          // its daemon stopped its server for an upgrade, and it has not served since
 	joins     bool          // its daemon has requested a member
-	voter     uint64        // the last member that it was as a voter
 	healthy   bool          // its member was healthy at the last event
 	since     time.Duration // when that changed
 	idleSince time.Duration // since when its server runs and does nothing for its cluster; zero if it does
@@ -154,9 +153,6 @@ func (c *Checker) noteHealth(cluster *etcdfake.Cluster) {
 		}
 		works := cluster.Works(id)
 		seen := c.instance(n)
-		if !members[i].Learner {
-			seen.voter = id
-		}
 		switch {
 		case works || !n.Etcd.Running():
 			seen.idleSince = 0

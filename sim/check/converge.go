@@ -179,8 +179,7 @@ func (c *Checker) awaitsRemoval(cluster *etcdfake.Cluster) bool {
 	return slices.ContainsFunc(c.world.Nodes, func(n *world.Node) bool {
 		id, member := n.Etcd.MemberID()
 		runs, disk := id == cluster.ID() && n.Etcd.Running(), n.Etcd.Disk().Inspect()
-		voted := disk.Joined || n.RecordDamaged && c.instance(n).voter == member
-		return !n.Terminated && voted && (runs || disk.State == states.DiskBroken) && !cluster.IsVoter(member)
+		return !n.Terminated && disk.Joined && (runs || disk.State == states.DiskBroken) && !cluster.IsVoter(member)
 	})
 }
 
