@@ -78,6 +78,7 @@ func speaksV2(m states.MinorVersion) bool { return m.Less(states.MinorVersion{Ma
 
 // archiverPorts connect the archiver with this instance.
 func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, beside archiver.Beside) archiver.Ports {
+	databases := connect.Databases(c, dir)
 	temp := func() (archive.File, error) { return archive.TempFile(c.DataDir) }
 	return archiver.Ports{
 		Config: archive.Config{
@@ -97,8 +98,8 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 			}
 			return stopped, func() { _ = stopped.Close() }, nil
 		},
-		Data:    connect.Databases(c, dir),
-		Staged:  connect.Databases(c, dir).Staged,
+		Data:    databases,
+		Staged:  databases.Staged,
 		Aside:   kept.Data{Dir: dir, Program: "/proc/self/exe", Flags: func(endpoint string) []string { return etcdArguments(c, endpoint) }},
 		Servers: c.Servers,
 		Verify: func(ctx context.Context, endpoint string) error {
