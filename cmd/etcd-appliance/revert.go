@@ -99,7 +99,7 @@ func (r *reverter) run(cmd *cobra.Command, cluster *operator.Cluster, store arch
 					return err
 				}
 			}
-			warnGap(cmd.ErrOrStderr(), p)
+			warnIncomplete(cmd.ErrOrStderr(), p)
 			fmt.Fprintf(r.out, "compared with revision %d of %s UTC\n", p.Revision, operator.UTC(p.Time))
 			read := func(each func(*mvccpb.KeyValue) bool) error { return cluster.RangePrefix(ctx, r.prefix, 0, each) }
 			return r.finish(ctx, p.Revision, archive.CompareFile(path, r.prefix, read, func(d archive.Difference) error { return r.add(ctx, d) }))

@@ -54,7 +54,7 @@ func (p *Plan) buildFile(ctx context.Context, path string, spare float64, progre
 }
 
 // BuildTemp builds the snapshot file in a directory, and calls use with a path to it. The file has no name, so it disappears with the process at the latest. It is not
-// synced: a sync of gigabytes would delay those of etcd on the same disk. It leaves space for etcd.
+// synced: a sync of gigabytes would delay etcd's syncs on the same disk. It leaves space for etcd.
 func (p *Plan) BuildTemp(ctx context.Context, dir string, progress Progress, use func(path string) error) error {
 	file, err := TempFile(dir)
 	if err != nil {

@@ -34,7 +34,7 @@ func withPrefix(tx *bolt.Tx, prefix string) (records [][]byte) {
 	return records
 }
 
-// dropUnusedLeases deletes those of some leases that no key uses. Events do not show that a lease
+// dropUnusedLeases deletes the given leases that no key uses. Events do not show that a lease
 // was revoked, only that its keys were deleted.
 func dropUnusedLeases(tx *bolt.Tx, leases map[int64]bool) error {
 	if len(leases) == 0 {

@@ -35,7 +35,7 @@ type request struct {
 	err     error
 }
 
-// readObjects opens objects, several ahead, and calls each for one after the other. It checks the chain of
+// readObjects opens objects, several ahead, and passes them to each in order. It checks the chain of
 // adjacent objects, and leaves missing revisions to each.
 func readObjects(ctx context.Context, store Store, objects []Object, each func(*request) error) error {
 	ctx, cancel := context.WithCancel(ctx)
