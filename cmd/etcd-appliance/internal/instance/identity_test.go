@@ -171,3 +171,34 @@ func TestRun_RejectsAuthorityKeyForMemberWithCertificateFiles(t *testing.T) {
 		t.Errorf("error %v (%s)", err, cli.HintOf(err))
 	}
 }
+
+// A new instance reads the tag of its group while it gets its first certificates. With a CA file of
+// the earlier key, its member would miss the last step of rekey.
+func TestUseKey_LeavesNoCertificateOfEarlierKey(t *testing.T) {
+	instancetest.OnInstance(t)
+	instancetest.CreateKey(t, "alias/etcd")
+	c := instancetest.WithAuthority(t)
+	signed, answers := make(chan struct{}), 0
+	clients := &awsclient.Clients{Called: func(service, _ string, _ awsclient.Outcome) {
+		if service != "KMS" {
+			return
+		}
+		if answers++; answers == 2 { // the public key, then the signature of the first CA certificate
+			close(signed)
+			time.Sleep(200 * time.Millisecond)
+		}
+	}}
+	dir := openDir(t, c.DataDir)
+	r, err := useCertificates(t.Context(), &c, dir, newKeeper(&c, clients), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-signed
+	if err := (renewedDir{dir, r}).UseKey("alias/etcd alias/old"); err != nil {
+		t.Fatal(err)
+	}
+	r.stop()
+	if ca, err := authority.Read(c.TLS.Peers.CA); err == nil {
+		t.Errorf("the next daemon would trust only %s", ca.Subject.CommonName)
+	}
+}

@@ -67,7 +67,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	options := outside(c, board, log)
 	etcd, closeEtcd := newEtcd(options.Servers, c.TLS.LateClient())
 	defer closeEtcd()
-	options.Process, options.Disk, options.Etcd = process, dir, etcd
+	options.Process, options.Disk, options.Etcd = process, renewedDir{dir, renewal}, etcd
 	options.Authority = &authority.Change{Keeper: keeper}
 	options.Metrics = etcdv2.New(etcdv2.Config{TLS: c.TLS.LateClient()}).Metrics
 	options.Spawn = spawner(ctx, inbox)
@@ -111,8 +111,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		return err
 	}
 	if key := world.NewKey(); key != "" && !c.DryRun {
-		renewal.stop()                          // or it may write certificates of the old key after they were deleted
-		if err := dir.UseKey(key); err != nil { // the command may have failed, and without the key the next daemon would start again too
+		if err := options.Disk.UseKey(key); err != nil { // the command may have failed, and without the key the next daemon would start again too
 			return fmt.Errorf("store the authority key that the tag of the group names: %w", err)
 		}
 		log.Info().Str("key", key).Msg("starting the daemon again with the authority key of the group")

@@ -148,3 +148,16 @@ func (o renewalObserver) Refresh(needs states.Needs) {
 	}
 	o.Observer.Refresh(needs)
 }
+
+// renewedDir is a data directory in which a renewal writes certificates.
+type renewedDir struct {
+	*datadir.Dir
+	renewal *renewal
+}
+
+// UseKey ends the renewal first. Otherwise it could write a CA file for the old keys after they were
+// deleted, and peers and clients would be checked against different keys from then on.
+func (d renewedDir) UseKey(names string) error {
+	d.renewal.stop()
+	return d.Dir.UseKey(names)
+}
