@@ -63,11 +63,13 @@ func (c *Claim) Read(ctx context.Context) error {
 	return nil
 }
 
+var errClaimChanged = errors.New("the bootstrap claim has changed in the meantime: nothing was done")
+
 // Replace replaces the claim, unless it has changed since it was read.
 func (c *Claim) Replace(ctx context.Context, r states.ClaimRecord) error {
 	err := c.store.ReplaceClaim(ctx, r)
 	if errors.Is(err, effects.ErrChanged) {
-		return cli.WithHint(errors.New("the bootstrap claim has changed in the meantime: nothing was done"), "run the command again")
+		return cli.WithHint(errClaimChanged, "run the command again")
 	}
 	if err != nil {
 		return fmt.Errorf("change the bootstrap claim: %w", err)
@@ -94,7 +96,7 @@ func (c *Claim) Cluster() uint64 {
 
 // RestoreOn lets the daemon of an instance replace the running cluster by one with other data.
 func (c *Claim) RestoreOn(ctx context.Context, instance states.ClaimMember, from states.Restore, running uint64) error {
-	return c.RestoreAs(ctx, c.NewToken(instance.ID), instance, from, running)
+	return c.Replace(ctx, c.Record.RestoredOn(instance, c.NewToken(instance.ID), from, c.Cluster(), running))
 }
 
 // NewToken returns the token for a cluster that starts on an instance.
@@ -102,7 +104,15 @@ func (c *Claim) NewToken(instance string) string {
 	return fmt.Sprintf("%s-%s-%d", c.name, instance, time.Now().Unix())
 }
 
-// RestoreAs is [Claim.RestoreOn] for data that was staged with a token.
-func (c *Claim) RestoreAs(ctx context.Context, token string, instance states.ClaimMember, from states.Restore, running uint64) error {
-	return c.Replace(ctx, c.Record.RestoredOn(instance, token, from, c.Cluster(), running))
+// RestoreAs is [Claim.RestoreOn] for data that was staged with a token. The old cluster serves during
+// the staging, and its leader updates the claim. So only the claim of another cluster is a conflict.
+func (c *Claim) RestoreAs(ctx context.Context, token string, instance states.ClaimMember, from states.Restore, running uint64) (err error) {
+	seen := c.Record.Token
+	for range 3 {
+		err = c.Replace(ctx, c.Record.RestoredOn(instance, token, from, c.Cluster(), running))
+		if !errors.Is(err, errClaimChanged) || c.Read(ctx) != nil || c.Record.Token != seen {
+			break
+		}
+	}
+	return err
 }

@@ -18,8 +18,9 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Two operators may restore a cluster at the same time. Only one of them may succeed.
-func TestClaim_IsReplacedOnlyAsItWasRead(t *testing.T) {
+// readTwice stores the claim of a cluster, and returns it as two commands have read it.
+func readTwice(t *testing.T) [2]*Claim {
+	t.Helper()
 	cloud := instancetest.AtDesk(t)
 	c := config.Config{Bucket: "claims", PeerPort: 2380}
 	cloud.Do(func(aws *awsfake.Cloud) {
@@ -45,6 +46,27 @@ func TestClaim_IsReplacedOnlyAsItWasRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	return claims
+}
+
+func TestRestoreAs_ConflictsOnlyWithAnotherRestore(t *testing.T) {
+	claims := readTwice(t)
+	to, from, shrunk := claims[0].Record.Members[0], states.Restore{Cluster: 0x1f}, claims[0].Record
+	shrunk.Members = shrunk.Members[:1]
+	if err := claims[0].Replace(t.Context(), shrunk); err != nil {
+		t.Fatal(err)
+	}
+	if err := claims[1].RestoreAs(t.Context(), "first", to, from, 0x1f); err != nil || claims[1].Record.Token != "first" {
+		t.Fatalf("after the leader has removed a member: %v, claim %s", err, claims[1].Record)
+	}
+	if err := claims[0].RestoreAs(t.Context(), "second", to, from, 0x1f); err == nil || claims[0].Record.Token != "first" {
+		t.Errorf("after another restore: %v, claim %s", err, claims[0].Record)
+	}
+}
+
+// Two operators may restore a cluster at the same time. Only one of them may succeed.
+func TestClaim_IsReplacedOnlyAsItWasRead(t *testing.T) {
+	claims := readTwice(t)
 	to := claims[0].Record.Members[1]
 	old := claims[0].Cluster()
 	if err := claims[0].RestoreOn(t.Context(), to, states.Restore{Cluster: 0x1f}, 0x2f); err != nil {
