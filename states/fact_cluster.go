@@ -10,7 +10,7 @@ import (
 type Cluster struct {
 	Known   Fact      // Yes: the member list was read through quorum; No: the request found no quorum
 	At      time.Time // when that read began
-	By      uint64    // the member that answered it, if known (not over v2)
+	By      uint64    // the member that answered it, if known
 	Lost    time.Time // since when there is no quorum; zero while there is one
 	Asked   time.Time // when the health of every member was last checked
 	ID      uint64

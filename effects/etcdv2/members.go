@@ -71,6 +71,9 @@ func (e *Etcd) Members(ctx context.Context, endpoints []string) (effects.EtcdMem
 			if list.Members[i], err = body.Members[i].state(); err != nil {
 				return fmt.Errorf("ask %s: ID of a member: %w", endpoint, err)
 			}
+			if m := &list.Members[i]; m.ClientURL == endpoint { // the answer does not name its server
+				list.By = m.ID
+			}
 		}
 		slices.SortFunc(list.Members, func(a, b states.Member) int { return cmp.Compare(a.ID, b.ID) })
 		return nil

@@ -19,7 +19,7 @@ var forming = []testCase{
 			ask 1: 1`,
 	},
 	{
-		name: "three form", from: v30,
+		name: "three form", from: v23,
 		run: func(s *script) {
 			s.form(1, 2, 3)
 			s.members(1)

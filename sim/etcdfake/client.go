@@ -64,11 +64,7 @@ func (c *client) Members(_ context.Context, endpoints []string) (effects.EtcdMem
 			err = answer
 		}
 		if err == nil {
-			list := effects.EtcdMembers{ClusterID: p.disk.cluster.id, By: p.disk.member, Members: p.answer()}
-			if c.v2 { // the v2 API does not return it
-				list.By = 0
-			}
-			return list, nil
+			return effects.EtcdMembers{ClusterID: p.disk.cluster.id, By: p.disk.member, Members: p.answer()}, nil
 		}
 		last = err
 	}
