@@ -266,6 +266,26 @@ func TestRemoveMember_StalledVoterDoesNotCount(t *testing.T) {
 	}
 }
 
+func TestChangeOfVoters_NeedsRecentHealthCheck(t *testing.T) {
+	for pause, want := range map[time.Duration]error{time.Second: nil, 6 * time.Second: ErrChanged} {
+		r := newRig(t, nil)
+		r.know()
+		r.etcd.member(0xa1, "i-a", "10.0.0.1")
+		r.etcd.member(0xb2, "i-b", "10.0.0.2")
+		parallel, members := r.Parallel, r.etcd.list.Members
+		r.Parallel = func(n int, f func(int)) {
+			parallel(n, f)
+			r.now = r.now.Add(pause)
+		}
+		if err := r.checkAddVoter(t.Context(), states.AddMember{Address: "10.0.0.4"}, members); !errors.Is(err, want) {
+			t.Errorf("join after a pause of %s: %v", pause, err)
+		}
+		if err := r.checkRemoveVoter(t.Context(), members, &members[1], true); !errors.Is(err, want) {
+			t.Errorf("leave after a pause of %s: %v", pause, err)
+		}
+	}
+}
+
 func TestRemoveMember_KeepsLastVoter(t *testing.T) {
 	r := newRig(t, nil)
 	r.know()
