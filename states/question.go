@@ -24,4 +24,6 @@ type memory struct {
 	led      time.Time // when the server last had a leader
 	disputed bool      // [turn.suspectsFork] was true when the server last showed its member list
 	expelled bool      // the last turn has reported a removal that is not confirmed
+
+	sawStopped time.Time // when the group last had a stopped instance that it has not given up
 }

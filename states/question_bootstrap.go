@@ -141,6 +141,8 @@ func (t *turn) afterTotalLoss() (string, bool) {
 	switch older := t.olderInstance(); {
 	case t.restoresAfterLoss() && older != "":
 		return totalLossReason + "waiting for " + older + ", which is older, to start its etcd or to restore the cluster; terminate it if it has no data", false
+	case t.restoresAfterLoss() && t.Group.stoppedInstance() != "":
+		return totalLossReason + "waiting for " + t.Group.stoppedInstance() + ", which is stopped and may have data; start or terminate it", false
 	case t.restoresAfterLoss() && t.waitsForMembers(t.restoreWait()):
 		return totalLossReason + "waiting for a member to come back", false
 	case t.restoresAfterLoss():
@@ -200,9 +202,21 @@ func (t *turn) olderInstance() string {
 	return ""
 }
 
+// stoppedInstance names a stopped instance that the group has not given up. The claim lacks a voter
+// that has joined while Route53 or S3 was down. Auto Scaling marks such an instance unhealthy within minutes.
+func (g *Group) stoppedInstance() string {
+	for i := range g.Instances {
+		if in := &g.Instances[i]; in.State == InstanceStopped && in.InGroup && !in.Unhealthy {
+			return in.ID
+		}
+	}
+	return ""
+}
+
 // waitsForMembers reports whether it is too early to conclude that a group without a running server
 // has no cluster: an earlier server may only be down for a moment. The time in this state proves
 // nothing: the daemon may have been paused, and a cluster may have served in the meantime.
 func (t *turn) waitsForMembers(wait time.Duration) bool {
-	return t.State == Discovering && t.Now.Sub(later(t.entered, t.LastServer)) < wait
+	boots := t.Now.Sub(t.sawStopped) < totalLossWait // it refuses connections until its server has started
+	return t.State == Discovering && (boots || t.Now.Sub(later(t.entered, t.LastServer)) < wait)
 }
