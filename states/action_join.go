@@ -1,11 +1,14 @@
 package states
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // finishJoin returns the commands that complete a join once the member is a voter.
 func (t *turn) finishJoin() []Command {
 	if !t.Local().Serves() {
-		return nil
+		return t.recordVote()
 	}
 	record := t.recordVoters()
 	if len(record) > 0 && !t.Disk.Joined {
@@ -14,6 +17,16 @@ func (t *turn) finishJoin() []Command {
 		return append(record, ReleaseJoinLock{})
 	}
 	return append(record, t.releaseJoinLock()...)
+}
+
+// recordVote restores the record of a voter that has no quorum. Without it, what may be the last copy
+// would be treated as the data of a learner. etcd lists a client URL only after a quorum has agreed.
+func (t *turn) recordVote() []Command {
+	votes := func(m Member) bool { return m.ID == t.Disk.Member && !m.Learner && m.Started() }
+	if t.Disk.Joined || t.Disk.Restored || !t.isStranded() || !slices.ContainsFunc(t.Cluster.Remaining, votes) {
+		return nil
+	}
+	return []Command{RecordJoined{t.Disk.KnownVoters}}
 }
 
 // recordVoters keeps the record beside the data of a voter up to date.

@@ -30,7 +30,7 @@ func (t *turn) origin() origin {
 	// nothing.
 	case t.Self.ID != "" && IsInstanceID(d.Name) && d.Name != t.Self.ID:
 		return ofAnother
-	case d.Swapped || t.mayHaveTwin():
+	case d.Swapped || t.mayHaveTwin() || t.looksRestored() && t.Cluster.ID == d.Cluster && t.quorumBesides(t.Self.ID):
 		return swapped
 	case d.State == DiskMember && d.Cluster != 0 && (late || c.Record.replaces(d.Cluster)):
 		return replaced
@@ -52,6 +52,18 @@ func (t *turn) mayHaveTwin() bool {
 	}
 	in, listed := t.Group.Instance(owner)
 	return listed && in.State != InstanceStopped && in.State != InstanceTerminated
+}
+
+// maxRestoredIndex is the highest raft index of the snapshot that etcdutl writes: it makes one entry
+// for each member.
+const maxRestoredIndex = 9
+
+// looksRestored reports whether data that is yet to be started has neither record nor mark, and
+// begins as restored data does. With the old IDs, it would join the cluster with the wrong content.
+func (t *turn) looksRestored() bool {
+	d := &t.Disk
+	unknown := d.State == DiskMember && d.Name == "" && d.MarkedBy == "" && !d.Joined && !d.Restored
+	return unknown && d.Snapshot > 0 && d.Snapshot <= maxRestoredIndex && t.State == Discovering && t.Process.Running == No
 }
 
 // isLastOfLostCluster reports whether the hook has held the last instance of a lost cluster for long. Its

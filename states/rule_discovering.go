@@ -35,6 +35,8 @@ func (t *turn) discover() verdict {
 		return wait("found the data of a member: reading the bootstrap claim before it starts")
 	case t.Disk.State == DiskMember && t.lacksVersion() && t.Now.Sub(t.entered) < claimFence:
 		return wait("found data without a version: asking the peers")
+	case t.looksRestored() && t.Now.Sub(t.entered) < slow:
+		return verdict{why: "found restored data without a record: checking whether its cluster still has a quorum", needs: joinNeeds()}
 	case t.Disk.State == DiskMember:
 		return move(FoundData, "found the data of a member: restarting it")
 	case t.Disk.State == DiskBroken && t.Disk.Joined:

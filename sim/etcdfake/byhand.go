@@ -71,9 +71,10 @@ func (c *Cluster) origin() *Cluster {
 // panic. Any later one accepts it, and it applies the log to data that has it already (seen with 3.6 and 3.7).
 func (w *World) RestoreByHand(instanceID string) {
 	w.replaceData(instanceID, func(d disk) disk {
-		first := d.cluster.configs[0].index
+		first := &d.cluster.configs[0]
+		snapshot := uint64(len(first.members)) // etcdutl makes an entry for each member, also if the cluster was forced
 		w.wrongs++
-		return disk{state: d.state, cluster: d.cluster, member: d.member, index: first, snapshot: first, ran: d.ran, forgot: true, wrong: w.wrongs, unmarked: true}
+		return disk{state: d.state, cluster: d.cluster, member: d.member, index: first.index, snapshot: snapshot, ran: d.ran, forgot: true, wrong: w.wrongs, unmarked: true}
 	})
 }
 
