@@ -224,17 +224,17 @@ func (t *turn) hasRivalSince(since time.Time) bool {
 		}
 		return rival.IsQuorum(func(v Voter) bool {
 			follows := t.answeredLately(v.Instance, since) && hasVoter(t.lastList(v.Instance), rival[i])
-			return (follows || t.awaitsDataOf(v.Instance, rival)) && t.isElsewhere(v)
+			return (follows || t.awaitsData(v.Instance)) && t.isElsewhere(v)
 		})
 	})
 }
 
-// awaitsDataOf reports whether the server of an instance has joined these voters, and has not received
-// their data yet. Before etcd 3.4 it votes all the same, and may be needed for their quorum.
-func (t *turn) awaitsDataOf(instance string, voters VoterSet) bool {
+// awaitsData reports whether the server of an instance has joined this cluster, and has not received
+// the data yet. Before etcd 3.4 it votes all the same, and may be needed for a quorum. Its own member
+// list is that of the founders at best, which every history shares.
+func (t *turn) awaitsData(instance string) bool {
 	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
-		empty := p.InstanceID == instance && p.ClusterID == t.Disk.Cluster && !anyStarted(p.Members)
-		return empty && voters.sharesTwo(votersIn(p.Members).Has)
+		return p.InstanceID == instance && p.ClusterID == t.Disk.Cluster && !anyStarted(p.Members)
 	})
 }
 

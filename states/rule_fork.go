@@ -54,9 +54,16 @@ func (t *turn) isLearnerOfQuorum() bool {
 	return t.Cluster.Known == Yes && listed && me.Learner
 }
 
-// missingInstances returns the voters of the record and the claim that may be outside the member list.
+// missingInstances returns the instances outside the member list that may have data: the voters of the
+// record and the claim, and those that the group has marked unhealthy, whose members may be removed by now.
 func (t *turn) missingInstances() (ids []string) {
-	for _, v := range append(t.recordedVoters(), t.claimedVoters()...) {
+	voters := append(t.recordedVoters(), t.claimedVoters()...)
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.Unhealthy {
+			voters = append(voters, Voter{Instance: in.ID})
+		}
+	}
+	for _, v := range voters {
 		if t.isElsewhere(v) {
 			ids = append(ids, v.Instance)
 		}
