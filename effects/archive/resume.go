@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"strconv"
@@ -29,67 +28,6 @@ func nextFolder(folder string) string {
 	id, number, _ := strings.Cut(folder, "-")
 	n, _ := strconv.Atoi(number) // none is the first
 	return fmt.Sprintf("%s-%03d", id, max(n, 1)+1)
-}
-
-// resume finds where to continue.
-func (w *Writer) resume(ctx context.Context) error {
-	at := w.Clock.Now()
-	state, err := w.Etcd.State(ctx)
-	if err != nil {
-		return fmt.Errorf("read the state of the cluster: %w", err)
-	}
-	told := w.Clock.Now()
-	if state.Cluster != w.cluster {
-		if err := w.flushAll(ctx); err != nil { // of the cluster before
-			return err
-		}
-		if err := w.locate(ctx, state.Cluster); err != nil {
-			return err
-		}
-		return w.resume(ctx) // again, because others may have archived revisions that are newer than this state
-	}
-	if w.others != nil {
-		same, err := w.others.sameEvents(ctx, w.Etcd, state.Revision)
-		if err != nil {
-			return err
-		}
-		if w.others = nil; same == 0 {
-			w.leave()
-			return w.resume(ctx)
-		}
-	}
-	w.observe(state, at)
-	last, _ := w.received()
-	switch {
-	case state.Final && state.Revision <= last:
-		w.publish(time.Time{})
-		return io.EOF
-	case state.Revision < last:
-		return fmt.Errorf("%w: it is at revision %d, and the archive ends at %d", errOther, state.Revision, last)
-	}
-	if last == 0 || last == w.broken || state.Revision-last > w.MaxBehind {
-		if err := w.flushAll(ctx); err != nil {
-			return err
-		}
-		if last == w.broken && w.proven != last { // the watch could not compare anything
-			w.leave()
-			return w.resume(ctx)
-		}
-		until := state.Revision
-		if newest := w.Facts().Snapshot.Revision; newest > last && until-newest <= w.MaxBehind { // it may be that nothing is compacted after it
-			until = newest
-		}
-		complete := at.Unix()
-		if until < state.Revision {
-			complete = max(w.complete(), 1) // 0 would mean that the rest is written later
-		}
-		if err := w.skip(ctx, until, complete); err != nil {
-			return err
-		}
-	}
-	w.expect(state.Revision, at, told)
-	w.publish(time.Time{})
-	return nil
 }
 
 // flushAll writes all that waits, and fails if the store does.
