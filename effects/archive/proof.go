@@ -82,7 +82,7 @@ func (t *trail) add(r Revision) error {
 	if len(t.revisions) == 2*comparedRevisions {
 		t.revisions = slices.Clone(t.revisions[comparedRevisions:])
 	}
-	for _, e := range r.Events {
+	for _, e := range r.Events[max(0, len(r.Events)-comparedKeys):] { // one revision can delete millions of keys
 		t.keys = append(t.keys, digest(e.GetKv()))
 	}
 	t.keys = slices.Clone(t.keys[max(0, len(t.keys)-comparedKeys):])

@@ -183,12 +183,15 @@ func readEvent(in *bufio.Reader, buffer *[]byte) (*mvccpb.Event, error) {
 	if size > longestEvent {
 		return nil, fmt.Errorf("%w: an event is too long", ErrDamaged)
 	}
-	*buffer = slices.Grow((*buffer)[:0], int(size))[:size]
-	if _, err := io.ReadFull(in, *buffer); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
+	for *buffer = (*buffer)[:0]; len(*buffer) < int(size); { // in steps, because a damaged length can be huge
+		has := len(*buffer)
+		more := min(int(size)-has, 1<<20)
+		*buffer = slices.Grow(*buffer, more)[:has+more]
+		if _, err := io.ReadFull(in, (*buffer)[has:]); errors.Is(err, io.EOF) {
+			return nil, io.ErrUnexpectedEOF
+		} else if err != nil {
+			return nil, err
 		}
-		return nil, err
 	}
 	e := &mvccpb.Event{}
 	if err := proto.Unmarshal(*buffer, e); err != nil {

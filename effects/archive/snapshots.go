@@ -200,7 +200,7 @@ func (w *Writer) take(ctx context.Context, state State, why, dir string) error {
 		return fmt.Errorf("spool the snapshot: %w", err)
 	}
 	defer b.Close()
-	if _, err := io.Copy(b, io.NewSectionReader(db.File, 0, db.Size)); err != nil {
+	if err := moveFile(b, db.File, db.Size); err != nil {
 		return fmt.Errorf("spool the snapshot: %w", err)
 	}
 	sum, err := b.finish()
@@ -226,4 +226,19 @@ func (w *Writer) take(ctx context.Context, state State, why, dir string) error {
 	w.mu.Unlock()
 	w.Log.Info().Int64("revision", db.Revision).Int64("bytes", o.Size()).Dur("took", took).Msgf("archive: wrote a full snapshot, because %s", why)
 	return w.learn(ctx)
+}
+
+// moveFile copies a temporary file, and frees its disk space on the way. So the disk never has both
+// a snapshot and its compressed copy.
+func moveFile(to io.Writer, from File, size int64) error {
+	for at := int64(0); at < size; at += spoolCheck {
+		n, err := io.Copy(to, io.NewSectionReader(from, at, min(spoolCheck, size-at)))
+		if err != nil {
+			return err
+		}
+		if spool, ok := from.(interface{ release(size int64) }); ok {
+			spool.release(at + n)
+		}
+	}
+	return nil
 }
