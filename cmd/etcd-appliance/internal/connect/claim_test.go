@@ -18,18 +18,23 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// readTwice stores the claim of a cluster, and returns it as two commands have read it.
-func readTwice(t *testing.T) [2]*Claim {
+// createBucket starts a local cloud with a bucket.
+func createBucket(t *testing.T, name string) {
 	t.Helper()
-	cloud := instancetest.AtDesk(t)
-	c := config.Config{Bucket: "claims", PeerPort: 2380}
-	cloud.Do(func(aws *awsfake.Cloud) {
+	instancetest.AtDesk(t).Do(func(aws *awsfake.Cloud) {
 		if _, err := aws.S3("test").CreateBucket(t.Context(), &s3.CreateBucketInput{
-			Bucket: &c.Bucket, CreateBucketConfiguration: &types.CreateBucketConfiguration{LocationConstraint: types.BucketLocationConstraint(aws.Region())},
+			Bucket: &name, CreateBucketConfiguration: &types.CreateBucketConfiguration{LocationConstraint: types.BucketLocationConstraint(aws.Region())},
 		}); err != nil {
 			t.Error(err)
 		}
 	})
+}
+
+// readTwice stores the claim of a cluster, and returns it as two commands have read it.
+func readTwice(t *testing.T) [2]*Claim {
+	t.Helper()
+	c := config.Config{Bucket: "claims", PeerPort: 2380}
+	createBucket(t, c.Bucket)
 	if _, err := OpenClaim(t.Context(), &c, "main"); err == nil || !strings.Contains(err.Error(), "no cluster has been formed") {
 		t.Errorf("without a claim: %v", err)
 	}

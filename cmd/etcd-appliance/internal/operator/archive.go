@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
@@ -31,6 +32,7 @@ type EtcdFlags struct {
 	name      string // in the certificates of all members; empty: each has the address of its member
 	user      string
 	Dir       string // for temporary files
+	dirFlag   *pflag.Flag
 }
 
 // Add adds the flags to those of a command.
@@ -42,7 +44,8 @@ func (e *EtcdFlags) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&e.name, "tls-server-name", "", "a name in the certificates of all members")
 	_ = flags.MarkHidden("tls-server-name") // for the daemon
 	flags.StringVar(&e.user, "user", "", "USER:PASSWORD if authentication is enabled; the default password is ETCDCTL_PASSWORD")
-	flags.StringVar(&e.Dir, "spool-dir", "/var/tmp", "directory for temporary files, with space for twice the database")
+	flags.StringVar(&e.Dir, "spool-dir", "/var/tmp", "directory for temporary files, with space for the database; on a member, the default is its data directory")
+	e.dirFlag = flags.Lookup("spool-dir")
 }
 
 // Cluster is a running cluster that a command uses.
@@ -163,6 +166,9 @@ func (e *EtcdFlags) connectHere(to *etcdclient.Config) (cluster uint64, err erro
 	if err != nil {
 		return 0, err
 	}
+	if e.dirFlag != nil && !e.dirFlag.Changed && unix.Access(c.DataDir, unix.W_OK) == nil {
+		e.Dir, to.Dir = c.DataDir, c.DataDir // the root volume is small, and not encrypted
+	}
 	return connectMember(&c, to, e.files == (tlsfiles.Files{}))
 }
 
@@ -181,7 +187,7 @@ func connectMember(c *config.Config, to *etcdclient.Config, ownFiles bool) (clus
 // OpenArchive opens the archive that the argument names, or that of the daemon of this instance.
 func OpenArchive(ctx context.Context, args []string) (*archive.Bucket, error) {
 	if len(args) > 0 {
-		return connect.Archive(ctx, args[0])
+		return connect.ExistingArchive(ctx, args[0])
 	}
 	c, err := DaemonHere()
 	if err != nil {
@@ -191,7 +197,7 @@ func OpenArchive(ctx context.Context, args []string) (*archive.Bucket, error) {
 		return nil, cli.WithHint(errors.New("the URL of the archive is missing"),
 			"add it, like s3://my-backups/prod, or run this on an instance whose daemon has --archive")
 	}
-	return connect.Archive(ctx, c.Archive)
+	return connect.ExistingArchive(ctx, c.Archive)
 }
 
 // URL returns that of an archive, for messages.
