@@ -27,12 +27,19 @@ func (t *turn) discoverStray(o origin) verdict {
 	switch {
 	case t.Process.Stopping:
 		v.why += ": waiting for etcd to stop"
+	case t.Process.Running == Yes && t.Archive.Running && t.isBeingReplaced() && t.Now.Sub(t.entered) < medium:
+		v.why += ": stopping the archive" // first, because a writer that ends waits 10 s for a server that is down
 	case t.Process.Running == Yes && (free || t.quorumBesides(t.Disk.Name) || o == ofAnother && owner.Up()):
 		v.why += ": stopping etcd"
 		v.commands = []Command{StopEtcd{Why: o.label(t)}}
 	case t.Process.Running == Yes: // it was started by hand, or by a daemon without this check, and the quorum may depend on it
 		v.why += ": keeping etcd running, because the other members have no quorum without it"
 		v.report(o.code(), v.why)
+	case t.drains():
+		v.why += ": archiving its last changes"
+		if !t.Archive.Running {
+			v.commands = []Command{FinishArchive{EventsOnly: true}}
+		}
 	case free || t.Cluster.Known == Yes && t.Cluster.At.After(later(t.entered, t.Process.Exited)): // an older list may come from this very server
 		v.why += ": setting it aside"
 		v.commands = []Command{SetAsideData{Why: o.label(t), Keep: o != replaced || !t.Claim.Record.IsAutomatic()}}

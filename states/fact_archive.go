@@ -37,3 +37,11 @@ type Verification struct {
 	Failed   time.Time // when this instance last failed to verify it; zero after a success
 	Error    string    // why it failed
 }
+
+// Earlier is what the archives have from before this group. It is read only while there is no claim.
+type Earlier struct {
+	Known  bool
+	Error  string // why it is not known
+	Own    uint64 // the newest cluster in the archive of this group; 0 if there is none
+	Source uint64 // the same in that of [Config.RestoreFrom]
+}

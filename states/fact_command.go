@@ -111,7 +111,11 @@ type VerifyArchive struct{}
 
 // FinishArchive archives what the stopped server of this instance has and the archive lacks. It does nothing while a
 // writer runs.
-type FinishArchive struct{}
+type FinishArchive struct {
+	// EventsOnly leaves out the snapshot. One from after the start of the next cluster would look as
+	// if both had run at the same time.
+	EventsOnly bool
+}
 
 // RestoreData starts to restore the data of a member, alone in a new cluster, from the archive of the first of these
 // clusters that has one, or from the data of the first that this instance has kept. It does nothing while it runs, and

@@ -16,11 +16,16 @@ const (
 	RestoreOnTotalLoss TotalLoss = "restore"
 )
 
+// RestoreNothing lets a group without a claim form an empty cluster, although its archive has data.
+const RestoreNothing = "none"
+
 // Config is the part of the configuration that does not change while a machine exists.
 type Config struct {
 	ClientPort  int // usually 2379
 	PeerPort    int // usually 2380
 	OnTotalLoss TotalLoss
+	// RestoreFrom is the archive with whose data a group without a claim starts, or RestoreNothing.
+	RestoreFrom string
 	// RecoverAfter is how long too many members for a quorum must be terminated before the cluster is replaced by one with
 	// the newest data that is left. Zero leaves that to an operator.
 	RecoverAfter time.Duration

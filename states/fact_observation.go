@@ -31,6 +31,7 @@ type Observation struct {
 	Upkeep       Upkeep         // what this daemon has last done for a healthy cluster
 	Archive      Archive        // the writer that archives the cluster
 	Verification Verification   // the last verification of the archive
+	Earlier      Earlier        // archived data for a first cluster
 	NewKey       string         // the authority keys that the group's tag names, if this daemon is to start again with them
 	Certificates bool           // this instance has valid certificates from the authority key, for a server that is to use them
 	Trust        Trust          // the authority keys that the group's tag names, once this instance has certificates for a server that trusts them

@@ -213,3 +213,21 @@ func (d *goldenCase) endingSeen(rest string) error {
 	}
 	return nil
 }
+
+func (d *goldenCase) restoreFrom(rest string) error {
+	d.config.RestoreFrom = rest
+	d.machine.config = d.config
+	return nil
+}
+
+func (d *goldenCase) earlier(rest string) error {
+	ids, problem, failed := strings.Cut(rest, ": ")
+	d.o.Earlier = Earlier{Known: !failed, Error: problem}
+	_, err := fmt.Sscanf(ids, "%x %x", &d.o.Earlier.Own, &d.o.Earlier.Source)
+	return err
+}
+
+func (d *goldenCase) unpublish(kind string) error {
+	d.o.DNS.Records = slices.DeleteFunc(d.o.DNS.Records, func(r Record) bool { return r.Type == kind })
+	return nil
+}

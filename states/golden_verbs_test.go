@@ -31,6 +31,9 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"state":        (*goldenCase).state,        // state Joining: a machine that entered this state now
 	"restart":      (*goldenCase).restart,      // restart: the daemon restarts, and knows only its disk and its process
 	"total-loss":   (*goldenCase).totalLoss,    // total-loss new | halt | restore
+	"restore-from": (*goldenCase).restoreFrom,  // restore-from s3://bucket/folder | restore-from none
+	"earlier":      (*goldenCase).earlier,      // earlier 7 0 (the newest cluster in the own archive, and in the source) | earlier 0 0: ERROR
+	"unpublish":    (*goldenCase).unpublish,    // unpublish A
 	"tls":          (*goldenCase).tls,          // tls of clients | tls of clients and peers | tls key (authority key) | tls none
 	"certificates": (*goldenCase).certificates, // certificates valid | certificates none (from the authority key)
 	"tagged":       (*goldenCase).tagged,       // tagged alias/etcd (the key in the tag of the group) | tagged http allowed | tagged http closed

@@ -63,6 +63,9 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		recent := !o.Verification.Time.IsZero() && o.Now.Sub(o.Verification.Time) < 6*time.Hour
 		return unless(o.Verification.Known && !o.Verification.Running && !recent && o.Cluster.Local.Serves() && (s == Running || s == LeadingHousekeeping), "not a voter, or not due")
 	case FinishArchive:
+		if c.EventsOnly {
+			return unless(!o.Archive.Running && o.Process.Running == No && slices.Contains(o.Claim.Record.Replaced, o.Disk.Cluster), "its cluster is not replaced")
+		}
 		mayBeZero := o.Group.Desired == 0 || o.Group.At.Before(entered) // the group may have been scaled to zero since it was read
 		return unless(o.Archive.Configured && !o.Archive.Running && o.Process.Running == No && o.Ending.Terminating == Yes && mayBeZero, "the cluster goes on, or a writer runs")
 	case CreateClaim, UpdateClaim:

@@ -25,6 +25,8 @@ func (t *turn) bootstrapDue() (string, bool) {
 		return t.publishedName() + " is published but no claim exists: the cluster may be unreachable; if all its instances are terminated, run etcd-appliance restore --cluster", false
 	case t.lacksClaim():
 		return t.publishedName() + " is published but no claim exists: an older cluster may be unreachable; delete the record to allow a new cluster", false
+	case t.firstClusterBlocked() != "":
+		return t.firstClusterBlocked(), false
 	case t.Claim.Exists == No:
 		return t.groupComplete()
 	case t.inPendingClaim():

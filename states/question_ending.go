@@ -47,6 +47,34 @@ func (t *turn) hasUnarchivedWrites() bool {
 	return t.Archive.Configured && !archived && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == ended)
 }
 
+// drainTimeout is how long after the end of its server a replaced member archives its last changes.
+// A restore must not depend on S3, and the data is kept in any case.
+const drainTimeout = 10 * time.Second
+
+// drains reports whether this member has just stopped because an operator replaces its cluster, and
+// the archive may lack its last changes. Members stop one after the other, and acknowledge writes
+// for as long as they have a quorum.
+func (t *turn) drains() bool {
+	p, a := &t.Process, &t.Archive
+	if !a.Configured || p.Running != No || t.Now.Sub(p.Exited) >= drainTimeout || a.Finished && !a.Started.Before(p.Exited) {
+		return false
+	}
+	served := p.Exited.Sub(t.led) < reportAfter && !t.disputed
+	return served && t.isBeingReplaced()
+}
+
+// isBeingReplaced reports whether an operator's restore, which has not ended yet, replaces this member's cluster.
+func (t *turn) isBeingReplaced() bool {
+	return t.Claim.Record.restores() && !t.Claim.Record.IsAutomatic() && t.origin() == replaced
+}
+
+// awaitsDrain reports whether an operator wants the newest data, and other members may still archive theirs.
+func (t *turn) awaitsDrain() bool {
+	r := &t.Claim.Record
+	newest := !r.Restore.Kept && r.Restore.Revision == 0 && !r.IsAutomatic()
+	return newest && t.Now.Sub(t.LastServer) < drainTimeout+2*time.Second // etcd closes its ports before it exits
+}
+
 // mayEndWithGroup reports whether a member that has not left its cluster is being terminated, and the
 // desired capacity is 0 or could not be read since. The record may not say that it is a voter. If a
 // voter was stopped without leaving, the capacity was 0 then: a later answer of Auto Scaling can be older.

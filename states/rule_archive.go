@@ -20,6 +20,7 @@ func (t *turn) keepArchive(v *verdict) {
 		if behind := a.behind(t.Now); behind > archiveDelay {
 			v.report(ArchiveBehind, fmt.Sprintf("the archive is %s behind: %s", behind.Round(time.Minute), cmp.Or(a.Error, "it is still writing")))
 		}
+	case a.Running && t.drains() && !a.Started.Before(t.Process.Exited):
 	case a.Running && t.State != Leaving:
 		v.commands = append(v.commands, StopArchive{})
 	}

@@ -102,6 +102,10 @@ func (t *turn) claimToFollow() (*ClaimRecord, string, []Command) {
 		return nil, why, nil
 	case c.Exists == Yes:
 		return nil, why, []Command{UpdateClaim{Old: c.Record, New: t.claimAfterLoss()}}
+	case t.copiesArchive():
+		self, from := ClaimMember{t.Self.ID, t.Self.Address}, Restore{Cluster: t.Earlier.Source}
+		first := c.Record.RestoredOn(self, t.newToken(), from, t.Earlier.Own, from.Cluster)
+		return nil, "no cluster exists: restoring the data in " + t.RestoreFrom, []Command{CreateClaim{Record: first}}
 	default:
 		return nil, why, []Command{CreateClaim{Record: t.newClaim()}}
 	}
@@ -179,6 +183,8 @@ func (t *turn) restoreData(needs Needs) verdict {
 		if t.Now.Sub(t.entered) > restoreDelay {
 			v.report(RestoreFailed, waits+": start its daemon, or terminate it")
 		}
+	case t.awaitsDrain():
+		v.why = "waiting for the last changes to reach the archive"
 	default:
 		if a.RestoreError != "" {
 			v.why += ": " + a.RestoreError

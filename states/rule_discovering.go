@@ -72,6 +72,8 @@ func (t *turn) discover() verdict {
 		return verdict{why: why, needs: needs, reports: []Report{{AllLost, why}}}
 	case (t.Claim.Exists == Yes || t.lacksClaim()) && t.Now.Sub(t.entered) > reportAfter: // a cluster should exist
 		return verdict{why: why, needs: needs, reports: []Report{{BootstrapBlocked, why}}}
+	case why == t.firstClusterBlocked() && t.isArchiveSettled():
+		return verdict{why: why, needs: needs, reports: []Report{{BootstrapBlocked, why}}}
 	case t.hungPeer() != "": // without a leader, no daemon replaces it
 		advice := t.hungPeer() + " neither accepts nor refuses connections: open the peer port between the instances, or terminate it if it hangs"
 		return verdict{why: why, needs: needs, reports: []Report{{BootstrapBlocked, advice}}}

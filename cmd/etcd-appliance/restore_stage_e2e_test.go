@@ -194,3 +194,29 @@ func TestRestore_ReportsHoleAfterTotalLoss(t *testing.T) {
 	refuses(t, c.on(here, "kept", "diff", folder), "the archive is damaged")
 	c.says(here, "history --prefix key/", "key/0002 = xx") // across the restore, and past the hole
 }
+
+// The members of the replaced cluster acknowledge writes until they have no quorum any more.
+func TestRestore_OfNewestDataLosesNoWrite(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
+	c, view := startArchived(ctx, t)
+	here := &view.InService()[0]
+	c.put(0, 1)
+	c.archived()
+	writer := c.Write("during/")
+	defer writer.Stop()
+	eventually(ctx, t, func() error {
+		if n := writer.Progress().Acked; n < 20 {
+			return fmt.Errorf("%d writes", n)
+		}
+		return nil
+	})
+	c.says(here, "restore --cluster --yes", "The cluster is restored")
+	writer.Stop()
+	c.expect(0, 1)
+	if err := writer.Verify(ctx, here.Address); err != nil {
+		t.Error(err)
+	}
+	t.Logf("%+v", writer.Progress())
+}

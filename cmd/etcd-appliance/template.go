@@ -115,6 +115,7 @@ func clusterFlags(fs *pflag.FlagSet, v *templates.Values) {
 	templateFlag(fs, &v.HostedZoneID, "hosted-zone-id", "", "ID of the zone, for narrower permissions and one request less", config.Optional(parseZoneID))
 	templateFlag(fs, &v.Bucket, "bucket", "", "S3 bucket of the claim (default: the claim is in the zone)", config.Optional(config.ParseBucket))
 	templateFlag(fs, &v.ArchiveURL, "archive", "", "S3 location of the archive, such as s3://my-backups/releaseetcd (default: no archive)", config.Optional(config.ParseArchive))
+	templateFlag(fs, &v.RestoreFrom, "restore-from", "", "archive with whose data a new cluster starts, or none", config.Optional(config.ParseRestoreFrom))
 }
 
 func policyFlags(fs *pflag.FlagSet, v *templates.Values) {

@@ -91,6 +91,27 @@ func DropHistory(path string, quota int64) error {
 	})
 }
 
+// DropKeys deletes all records of the keys with a prefix, in a database that etcdutl has marked as compacted.
+func DropKeys(path, prefix string) error {
+	db, err := bolt.Open(path, 0o600, openOptions)
+	if err != nil {
+		return err
+	}
+	err = db.Update(func(tx *bolt.Tx) (err error) {
+		var found [][]byte // a cursor skips records after a deletion
+		eachRecord(tx, 0, latest(tx), func(_ int, k, v []byte) {
+			if bytes.HasPrefix(keyOf(v), []byte(prefix)) {
+				found = append(found, bytes.Clone(k))
+			}
+		})
+		for _, k := range found {
+			err = errors.Join(err, tx.Bucket(keyBucket).Delete(k))
+		}
+		return err
+	})
+	return errors.Join(err, db.Sync(), db.Close())
+}
+
 // writeBucket writes sorted records in transactions of a limited size.
 func writeBucket(db *bolt.DB, name []byte, records iter.Seq2[[]byte, []byte]) (err error) {
 	next, stop := iter.Pull2(records)

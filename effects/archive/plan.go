@@ -103,6 +103,18 @@ func Clusters(ctx context.Context, store Store) (list []uint64, err error) {
 	return list, err
 }
 
+// NewestCluster returns the cluster whose data is restored by default; 0 if there is none.
+func NewestCluster(ctx context.Context, store Store) (uint64, error) {
+	folder, _, err := choose(ctx, store, Target{})
+	if errors.Is(err, ErrEmpty) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseUint(clusterOf(folder), 16, 64)
+}
+
 // readRuns reads two headers for each run, from the end of the archive to its beginning.
 func (h *History) readRuns(ctx context.Context, store Store) error {
 	before := int64(math.MaxInt64)

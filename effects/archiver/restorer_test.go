@@ -132,3 +132,22 @@ func TestRestore_FallsBackToStagedData(t *testing.T) {
 		}
 	}
 }
+
+func TestRestore_PrefersTheOwnArchive(t *testing.T) {
+	with := func(cluster uint64) snapshots {
+		return snapshots{names: []string{"snapshot/" + archive.ClusterID(cluster) + "/00000000000000000001-20261220T000000Z.db.zst"}}
+	}
+	for name, test := range map[string]struct {
+		own     snapshots
+		foreign bool
+	}{"it is empty": {snapshots{}, true}, "it has the source": {with(7), false}, "it has a lost copy": {with(8), false}} {
+		bench, own, other := &bench{now: time.Unix(1e9, 0)}, &histories{}, &histories{}
+		p := bench.ports()
+		p.Store, p.Data, p.Others = test.own, own, []Source{{with(7), other}}
+		p.Servers = func() ([]states.MinorVersion, error) { return []states.MinorVersion{{Major: 3, Minor: 7}}, nil }
+		New(p).Restore(states.RestoreData{Clusters: []uint64{8, 7}})
+		if bench.run(); (other.placed != "") != test.foreign || (own.placed == "") != test.foreign {
+			t.Errorf("%s: it has restored %q from it, and %q from the other", name, own.placed, other.placed)
+		}
+	}
+}

@@ -78,6 +78,8 @@ type Config struct {
 
 	// Archive is where the cluster is archived, as s3://bucket/prefix. Empty: no archive.
 	Archive string
+	// RestoreFrom is the archive with whose data a group without a claim starts, or "none".
+	RestoreFrom string
 	// ArchiveInterval is the maximum time until a change is archived. Default 5 s.
 	ArchiveInterval time.Duration
 	// CompactAfter is how long the cluster keeps old revisions; with an archive, those that are archived. 0: it is not compacted by age.
@@ -192,6 +194,9 @@ func (c *Config) validate() error {
 	if c.OnTotalLoss == states.RestoreOnTotalLoss && c.Archive == "" {
 		return cli.WithHint(fmt.Errorf("%s: there is no archive to restore from", c.Source("on-total-loss")), "give --archive too, or halt")
 	}
+	if c.RestoresFirst() && c.Archive == "" {
+		return cli.WithHint(fmt.Errorf("%s: a restored cluster needs an archive of its own", c.Source("restore-from")), "give --archive too")
+	}
 	if c.OnQuorumLoss == RecoverOnQuorumLoss && c.HostedZone == "" && c.Bucket == "" {
 		return cli.WithHint(fmt.Errorf("%s: without a bootstrap claim, two instances could replace the cluster", c.Source("on-quorum-loss")),
 			"give --hosted-zone or --bucket too, or wait")
@@ -274,4 +279,9 @@ func listMinors(minors []states.MinorVersion) string {
 	}
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
+
+// RestoresFirst reports whether the first cluster of the group starts with the data in RestoreFrom.
+func (c *Config) RestoresFirst() bool {
+	return c.RestoreFrom != "" && c.RestoreFrom != states.RestoreNothing
 }

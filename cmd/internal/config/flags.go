@@ -59,6 +59,7 @@ func Flags(c *Config) *pflag.FlagSet {
 	AddSetting(fs, "hosted-zone", &c.HostedZone, "", Optional(ParseZone))
 	AddSetting(fs, "bucket", &c.Bucket, "", Optional(ParseBucket))
 	AddSetting(fs, "archive", &c.Archive, "", Optional(ParseArchive))
+	AddSetting(fs, "restore-from", &c.RestoreFrom, "", Optional(ParseRestoreFrom)).Hidden = true
 	AddSetting(fs, "archive-interval", &c.ArchiveInterval, "5s", ParseDuration).Hidden = true
 	AddSetting(fs, "compact-after", &c.CompactAfter, "1h", parseAge).Hidden = true
 	AddSetting(fs, "on-total-loss", &c.OnTotalLoss, "halt", OneOf(states.HaltOnTotalLoss, states.NewOnTotalLoss, states.RestoreOnTotalLoss))
@@ -335,6 +336,14 @@ func ParseArchive(text string) (string, error) {
 		return "", cli.WithHint(err, "give the bucket and a folder in it, such as s3://my-backups/prod")
 	}
 	return text, nil
+}
+
+// ParseRestoreFrom is [ParseArchive], and also accepts none.
+func ParseRestoreFrom(text string) (string, error) {
+	if strings.EqualFold(text, states.RestoreNothing) {
+		return states.RestoreNothing, nil
+	}
+	return ParseArchive(text)
 }
 
 var (

@@ -47,6 +47,8 @@ The daemon
   --dns-ttl DURATION        TTL of the DNS records (default: 60s)
                             a member that leaves is removed from DNS first, and
                             serves for this time
+  --restore-from URL|none   archive that a new group starts from (default: halt
+                            if its own archive has data from another zone)
   --archive-interval DURATION  maximum delay of the archive (default: 5s)
   --compact-after DURATION  age of old revisions to delete, or off (default: 1h)
   --upgrade-soak DURATION   how long a member must be healthy (default: 30s)

@@ -132,7 +132,7 @@ func rules(c *config.Config) states.Config {
 		ClientTLS: c.TLS.Clients.Cert != "", PeerTLS: c.TLS.Peers.Cert != "", Authority: c.HasAuthority(),
 		OnTotalLoss: c.OnTotalLoss, RecoverAfter: recoverAfter, ReplaceUnhealthyAfter: c.ReplaceUnhealthyAfter,
 		UpgradeSoak: c.UpgradeSoak, DefragmentFrom: etcdproc.DefragmentFrom(c.EtcdArgs, c.PassEtcdEnv),
-		EtcdFlags: c.EtcdFlags(),
+		EtcdFlags: c.EtcdFlags(), RestoreFrom: c.RestoreFrom,
 	}
 }
 

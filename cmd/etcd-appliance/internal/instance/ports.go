@@ -23,6 +23,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdutl"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
@@ -80,6 +81,7 @@ func speaksV2(m states.MinorVersion) bool { return m.Less(states.MinorVersion{Ma
 func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, beside archiver.Beside) archiver.Ports {
 	databases := connect.Databases(c, dir)
 	temp := func() (archive.File, error) { return archive.TempFile(c.DataDir) }
+	from, others := otherArchives(c, databases)
 	return archiver.Ports{
 		Config: archive.Config{
 			Store: connect.LateArchive(c.Archive), Interval: c.ArchiveInterval, Temp: temp, Clock: archive.SystemClock{}, Log: log,
@@ -105,8 +107,20 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 		Verify: func(ctx context.Context, endpoint string) error {
 			return verifyApart(ctx, "/proc/self/exe", VerifyArguments(c, endpoint))
 		},
-		CompactAfter: c.CompactAfter, Archived: c.Archive != "",
+		CompactAfter: c.CompactAfter, Archived: c.Archive != "", From: from, Others: others,
 	}
+}
+
+// otherArchives returns the ports of these names: the archives that the daemon only reads.
+func otherArchives(c *config.Config, databases etcdutl.Databases) (from archive.Store, others []archiver.Source) {
+	if former := connect.FormerLocation(c.Archive); former != "" {
+		others = append(others, archiver.Source{Store: connect.LateArchive(former), Data: databases})
+	}
+	if c.RestoresFirst() { // if that is the own archive, the data is found there first, and keeps its roles
+		from, databases.Foreign = connect.LateArchive(c.RestoreFrom), true
+		others = append(others, archiver.Source{Store: from, Data: databases})
+	}
+	return from, others
 }
 
 // connectToArchive returns a client of the cluster that has these client URLs.

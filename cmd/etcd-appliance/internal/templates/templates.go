@@ -6,6 +6,7 @@ package templates
 import (
 	"cmp"
 	"embed"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ type Values struct {
 	HostedZoneID string // empty: the daemon looks the zone up by its name
 	Bucket       string // empty: the claim is in the hosted zone
 	ArchiveURL   string // s3://bucket/prefix; empty: no archive
+	RestoreFrom  string // the setting of the daemon
 	Group        string // the auto-scaling group
 	Partition    string // of AWS: aws, aws-cn, aws-us-gov
 	Region       string
@@ -59,7 +61,9 @@ func (v Values) fields() map[string]string {
 		findZone = ""
 	}
 	archiveBucket, archivePrefix := archive.SplitURL(v.ArchiveURL)
+	restoreBucket, restorePrefix := archive.SplitURL(v.RestoreFrom) // empty for "none"
 	return map[string]string{
+		"RestoreBucket": restoreBucket, "RestorePrefix": restorePrefix,
 		"ArchiveBucket": archiveBucket, "ArchivePrefix": archivePrefix,
 		"ClusterName": v.ClusterName, "HostedZone": v.HostedZone, "HostedZoneID": v.HostedZoneID, "Zone": cmp.Or(v.HostedZoneID, "*"), "FindZone": findZone,
 		"Bucket": v.Bucket, "Group": v.Group, "Partition": v.Partition, "Region": v.Region, "Account": v.Account,
@@ -81,8 +85,11 @@ func CloudFormationOf(r Release) string {
 		ActiveRegions: "${ActiveRegions}", PeerSecurityGroup: "${PeerSecurityGroup}", SourceObject: "${SourceObjectArn}",
 		ReplaceUnhealthyAfter: "${ReplaceUnhealthyAfter}", ArchiveURL: "s3://${ArchiveBucket}/${StackVersion}",
 		AuthorityKey: "${AuthorityKey}", Role: "${Role.Arn}", Operator: "${OperatorRole}", CertificatePort: "${CertificatePort}",
+		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}",
 	}
-	return renderStack("cloudformation.yaml", v, v.policy(onlyIf))
+	policy := v.policy(onlyIf)
+	v.RestoreFrom = "${RestoreFrom}"
+	return renderStack("cloudformation.yaml", v, policy)
 }
 
 // onlyIf returns statements that CloudFormation omits if the condition is false.
@@ -136,6 +143,17 @@ const (
 const sourceObject = `{"Fn::Sub": ["arn:${AWS::Partition}:s3:::${Object}", {"Object": ` +
 	`{"Fn::Select": [1, {"Fn::Split": [":::", {"Fn::Sub": "${SourceObjectArn}:::"}]}]}}]}`
 
+// restoreVariables defines the parts of the parameter RestoreFrom that a text names. The slashes make the list long
+// enough for Fn::Select also if it is no URL.
+func restoreVariables(text string) (list []string) {
+	for i, name := range []string{"RestoreBucket", "RestoreFolder"} {
+		if strings.Contains(text, "${"+name+"}") {
+			list = append(list, fmt.Sprintf(`%q: {"Fn::Select": [%d, {"Fn::Split": ["/", {"Fn::Sub": "${RestoreFrom}///"}]}]}`, name, i+2))
+		}
+	}
+	return list
+}
+
 // operator is an item of a list that is omitted if the parameter is empty.
 const operator = `{"Fn::If": ["HasOperator", {"Ref": "OperatorRole"}, {"Ref": "AWS::NoValue"}]}`
 
@@ -154,6 +172,9 @@ func substituted(policy string) string {
 		if strings.Contains(text, "${ArchiveBucket}") {
 			return `{"Fn::Sub": [` + text + `, ` + bucketVariable + `]}`
 		}
+		if variables := restoreVariables(text); len(variables) > 0 {
+			return `{"Fn::Sub": [` + text + `, {` + strings.Join(variables, ", ") + `}]}`
+		}
 		text = strings.ReplaceAll(text, "${PeerSecurityGroup}", "${SecurityGroup.GroupId}")
 		return `{"Fn::Sub": ` + text + `}`
 	})
@@ -171,6 +192,7 @@ func (v Values) policy(when func(condition, statements string) string) string {
 	fields["Roll"] = v.inEveryRegion("iam-roll.json")
 	fields["Replace"], fields["Peers"] = when("ReplaceUnhealthy", v.replace()), when("SpansRegions", v.peers())
 	fields["Archive"] = when("HasArchive", v.archive())
+	fields["Restore"] = when("Restores", v.restore())
 	text := render("iam-policy.json", fields)
 	return strings.Replace(text, "},\n  ]", "}\n  ]", 1) // each statement there ends with a comma, and JSON has none after the last
 }
@@ -185,6 +207,9 @@ func (v Values) peers() string { return render("iam-peers.json", v.fields()) }
 
 // archive are the statements of a policy by which the leader writes the archive, and new instances read it.
 func (v Values) archive() string { return render("iam-archive.json", v.fields()) }
+
+// restore are the statements of a policy by which a new group reads the archive of another.
+func (v Values) restore() string { return render("iam-restore.json", v.fields()) }
 
 // replace is the statement of a policy by which the leader has an instance replaced.
 func (v Values) replace() string { return v.inEveryRegion("iam-replace.json") }
@@ -236,6 +261,7 @@ func (v Values) environment() []string {
 		"ETCD_APPLIANCE_HOSTED_ZONE=" + cmp.Or(v.HostedZoneID, v.HostedZone),
 		"ETCD_APPLIANCE_BUCKET=" + v.Bucket,
 		"ETCD_APPLIANCE_ARCHIVE=" + v.ArchiveURL,
+		"ETCD_APPLIANCE_RESTORE_FROM=" + v.RestoreFrom,
 		"ETCD_APPLIANCE_AUTHORITY_KEY=" + v.AuthorityKey,
 		"ETCD_APPLIANCE_CERTIFICATE_PORT=" + v.CertificatePort,
 		"ETCD_APPLIANCE_ETCD_VERSION=" + v.EtcdVersion,

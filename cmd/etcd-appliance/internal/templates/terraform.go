@@ -15,11 +15,14 @@ func Terraform() map[string]string {
 	policy := IAMPolicy(v) // without the statements that only some clusters need
 	v.PeerSecurityGroup = "${local.peer_security_group}"
 	v.ReplaceUnhealthyAfter, v.ArchiveURL = "${var.replace_unhealthy_after}", "${local.archive}"
+	v.RestoreFrom = "${var.restore_from}"
 	userData := CloudInit(v)
+	v.RestoreFrom = "s3://${local.restore_parts[2]}/${local.restore_parts[3]}"
 	v.ArchiveURL = "s3://${local.archive_bucket}/${var.cluster_name}"
 	files := map[string]string{"main.tf": render("terraform/main.tf", map[string]string{
 		"Policy": hcl(policy), "Replace": hcl(v.replace()), "Peers": hcl(v.peers()), "Archive": hcl(v.archive()), "KeyPolicy": hcl(KeyPolicy(v)),
 		"BucketPolicy": strings.ReplaceAll(hcl(render("bucket-policy.json", v.fields())), "${Bucket}", "${local.archive_bucket}"), "UserData": userData,
+		"Restore": hcl(v.restore()),
 	})}
 	for _, name := range []string{"variables.tf", "outputs.tf", "README.md"} {
 		files[name] = render("terraform/"+name, nil)

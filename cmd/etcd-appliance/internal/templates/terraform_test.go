@@ -117,6 +117,7 @@ func variablesOf(t *testing.T, parameters map[string]string) map[string]any {
 	names := map[string]string{
 		"StackVersion": "cluster_name", "HostedZone": "hosted_zone", "HostedZoneId": "hosted_zone_id", "EtcdVersion": "etcd_version", "ReplaceUnhealthyAfter": "replace_unhealthy_after",
 		"Source": "release", "SourceSha256": "release_sha256", "SourceObjectArn": "release_object_arn", "VpcId": "vpc_id", "InstanceCount": "instance_count", "OperatorRole": "operator_role",
+		"RestoreFrom": "restore_from",
 	}
 	variables := map[string]any{}
 	var clients []string
@@ -152,6 +153,7 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 	for name, parameters := range map[string]map[string]string{
 		"zone, archive and key are created": {
 			"SourceObjectArn": "arn:aws:s3:::my-bucket/etcd-appliance.tar.gz", "ReplaceUnhealthyAfter": "15m", "OperatorRole": "arn:aws:iam::123456789012:role/operator", "RoleCertificates": "on",
+			"RestoreFrom": "s3://production/main",
 		},
 		"zone and archive exist, and the cluster spans regions": {
 			"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "my-backups", "ActiveRegions": "eu-central-1,eu-west-1", "InstanceCount": "5", "ClientCidr2": "10.1.0.0/16", "Tls": "off",

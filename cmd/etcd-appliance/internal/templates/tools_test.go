@@ -256,6 +256,7 @@ func TestPolicy_PassesIAMSimulator(t *testing.T) {
 	checkPolicy(t, IAMPolicy(fullValues), fullValues)
 	byName := fullValues
 	byName.HostedZoneID, byName.PeerSecurityGroup, byName.ReplaceUnhealthyAfter, byName.ArchiveURL = "", "", "", ""
+	byName.RestoreFrom = "s3://production/main"
 	checkPolicy(t, IAMPolicy(byName), byName)
 }
 
@@ -325,6 +326,13 @@ func checkPolicy(t *testing.T, policy string, v Values) {
 			list("etcd-appliance/"+v.ClusterName+"/claim"))
 		denied = append(denied, request{Action: "s3:DeleteObject", Resource: claim}, list(""), list("etcd-appliance/other/"),
 			request{Action: "s3:PutObject", Resource: bucket + "/etcd-appliance/other/claim"}, request{Action: "s3:GetObject", Resource: bucket + "/secret"})
+	}
+	if bucket, folder, ok := strings.Cut(strings.TrimPrefix(v.RestoreFrom, "s3://"), "/"); ok {
+		bucket = "arn:aws:s3:::" + bucket
+		object := bucket + "/" + folder + "/events/1"
+		allowed = append(allowed, request{Action: "s3:GetObject", Resource: object},
+			request{Action: "s3:ListBucket", Resource: bucket, Context: map[string]any{"s3:prefix": folder + "/events/"}})
+		denied = append(denied, request{Action: "s3:PutObject", Resource: object}, request{Action: "s3:GetObject", Resource: bucket + "/other/1"})
 	}
 	if bucket, folder, _ := strings.Cut(strings.TrimPrefix(v.ArchiveURL, "s3://"), "/"); bucket != "" {
 		bucket = "arn:aws:s3:::" + bucket

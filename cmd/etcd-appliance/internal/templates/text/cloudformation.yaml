@@ -11,7 +11,7 @@ Metadata:
       - Label: {default: Network}
         Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, Tls, OperatorRole, RoleCertificates]
       - Label: {default: Archive}
-        Parameters: [ArchiveBucket]
+        Parameters: [ArchiveBucket, RestoreFrom]
       - Label: {default: Several regions}
         Parameters: [ActiveRegions]
 
@@ -125,6 +125,11 @@ Parameters:
     Default: ""
     AllowedPattern: "([a-z0-9][a-z0-9-]{2,62})?"
     Description: S3 bucket for the archive, which contains every change of the data. If empty, the stack creates the bucket. Set to none for no archive
+  RestoreFrom:
+    Type: String
+    Default: ""
+    AllowedPattern: "(none|s3://[a-z0-9][a-z0-9.-]{2,62}/[A-Za-z0-9._-]+/?)?"
+    Description: Archive with whose data a new cluster starts, such as s3://my-backups/releaseetcd. Set to none for an empty cluster although its archive has data
   ActiveRegions:
     Type: String
     Default: ""
@@ -144,6 +149,11 @@ Rules:
     Assertions:
       - Assert: !Equals [!Ref Tls, "off"]
         AssertDescription: This template cannot encrypt a cluster in several regions. Set Tls to off
+  RestoreNeedsArchive:
+    RuleCondition: !Equals [!Ref ArchiveBucket, none]
+    Assertions:
+      - Assert: !Equals [!Ref RestoreFrom, ""]
+        AssertDescription: RestoreFrom needs an archive. Leave ArchiveBucket empty, or name a bucket
   CertificatesNeedTls:
     RuleCondition: !Equals [!Ref RoleCertificates, "on"]
     Assertions:
@@ -164,6 +174,7 @@ Conditions:
   MakeZone: !Equals [!Ref HostedZoneId, ""]
   MakeBucket: !Equals [!Ref ArchiveBucket, ""]
   HasArchive: !Not [!Equals [!Ref ArchiveBucket, none]]
+  Restores: !Not [!Or [!Equals [!Ref RestoreFrom, ""], !Equals [!Ref RestoreFrom, none]]]
   HasOperator: !Not [!Equals [!Ref OperatorRole, ""]]
   OwnKey: !Not [!Equals [!Ref KmsKeyArn, ""]]
   ReadObject: !Not [!Equals [!Ref SourceObjectArn, ""]]

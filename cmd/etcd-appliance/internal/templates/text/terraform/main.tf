@@ -29,6 +29,7 @@ locals {
   hosted_zone_id      = var.create_hosted_zone ? aws_route53_zone.cluster[0].zone_id : var.hosted_zone_id
   archive_bucket      = var.create_archive_bucket ? aws_s3_bucket.archive[0].bucket : var.archive_bucket
   archive             = local.archive_bucket == "" ? "" : "s3://${local.archive_bucket}/${var.cluster_name}"
+  restore_parts       = split("/", "${var.restore_from}///")
   authority_key       = var.tls ? aws_kms_alias.authority[0].name : ""
   peer_security_group = local.spans_regions ? aws_security_group.cluster.id : ""
 }
@@ -203,6 +204,9 @@ resource "aws_iam_role_policy" "instance" {
       [for s in [
         <% Archive %>
       ] : s if local.archive != ""],
+      [for s in [
+        <% Restore %>
+      ] : s if startswith(var.restore_from, "s3://")],
     )
   })
 }
@@ -269,6 +273,10 @@ resource "aws_launch_template" "cluster" {
     precondition {
       condition     = var.create_hosted_zone == (var.hosted_zone_id == "")
       error_message = "Set either create_hosted_zone to false and hosted_zone_id to the ID of the zone, or neither."
+    }
+    precondition {
+      condition     = var.restore_from == "" || var.create_archive_bucket || var.archive_bucket != ""
+      error_message = "restore_from needs an archive: set create_archive_bucket or archive_bucket."
     }
     precondition {
       condition     = !var.create_archive_bucket || var.archive_bucket == ""

@@ -171,6 +171,18 @@ variable "archive_bucket" {
   description = "Existing S3 bucket for the archive, if create_archive_bucket is false. If empty, there is no archive"
 }
 
+variable "restore_from" {
+  type        = string
+  default     = ""
+  nullable    = false
+  description = "Archive with whose data a new cluster starts, such as s3://my-backups/releaseetcd. Set to none for an empty cluster although its archive has data"
+
+  validation {
+    condition     = can(regex("^(none|s3://[a-z0-9][a-z0-9.-]{2,62}/[A-Za-z0-9._-]+/?)?$", var.restore_from))
+    error_message = "Give a bucket and one folder, such as s3://my-backups/releaseetcd, or none."
+  }
+}
+
 variable "active_regions" {
   type        = list(string)
   default     = []
