@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -80,6 +81,9 @@ func (e *Effects) remember(p *states.Peer, at time.Time) {
 		}
 	}
 	if !serves(*p) {
+		if p.Answers == states.Yes {
+			p.Empty = cmp.Or(was.Empty, e.Now()) // the server can have started after the query began
+		}
 		p.Served, p.LastAt, p.LastCluster = was.Served, was.LastAt, was.LastCluster
 		if p.Answers == states.No && !was.Silent.IsZero() && at.Sub(was.Silent) > bootSilence { // a server that hung may have ended
 			p.Served, e.facts.LastServer = true, at

@@ -176,6 +176,8 @@ type Peer struct {
 	LastCluster uint64
 	LastVoters  string   // see VotersOf
 	LastMembers []Member // nil once a member list that was read through quorum has shown the instance
+	// Empty is since when its server has answered without a member that has started; zero if it does not.
+	Empty time.Time
 	// Silent is since when it has neither answered nor refused any connection; zero if it does.
 	Silent time.Time
 	// Left is set if that answer did not list the instance, and it has not joined again since: it

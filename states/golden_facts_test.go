@@ -96,6 +96,8 @@ func (d *goldenCase) peer(rest string) error {
 		}
 		if serves = anyStarted(p.Members); serves {
 			d.o.LastServer = d.o.Now
+		} else {
+			p.Empty = d.o.Now
 		}
 	default:
 		return fmt.Errorf("peer %q", head[1])

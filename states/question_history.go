@@ -224,17 +224,21 @@ func (t *turn) hasRivalSince(since time.Time) bool {
 		}
 		return rival.IsQuorum(func(v Voter) bool {
 			follows := t.answeredLately(v.Instance, since) && hasVoter(t.lastList(v.Instance), rival[i])
-			return (follows || t.awaitsData(v.Instance)) && t.isElsewhere(v)
+			return (follows || t.awaitsData(v.Instance, rival)) && t.isElsewhere(v)
 		})
 	})
 }
 
 // awaitsData reports whether the server of an instance has joined this cluster, and has not received
-// the data yet. Before etcd 3.4 it votes all the same, and may be needed for a quorum. Its own member
-// list is that of the founders at best, which every history shares.
-func (t *turn) awaitsData(instance string) bool {
+// the data yet. Before etcd 3.4 it votes all the same, and may be needed for a quorum. Its own list is
+// that of the founders at best, so only a later member list shows that it has not joined this member.
+func (t *turn) awaitsData(instance string, voters VoterSet) bool {
 	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
-		return p.InstanceID == instance && p.ClusterID == t.Disk.Cluster && !anyStarted(p.Members)
+		if p.InstanceID != instance || p.ClusterID != t.Disk.Cluster || p.Empty.IsZero() {
+			return false
+		}
+		votes := !t.Process.Minor.HasLearners() || voters.sharesTwo(votersIn(p.Members).Has)
+		return votes && (t.Cluster.At.After(p.Empty) || t.isStranded())
 	})
 }
 
