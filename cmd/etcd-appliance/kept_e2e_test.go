@@ -75,6 +75,11 @@ func loseAllButOneCopy(c *archivedCluster, view *clusterview.View) *clusterview.
 	c.keys(&forced.member)
 	forced.stop()
 	c.put(10, 30)
+	// etcd writes its database every 100 ms, and before a snapshot. Writes that only the log has are
+	// reported as possible ones, without a count.
+	if out, err := etcdctlOn(c.ctx, c.t, c.Rig, &leader, "snapshot", "save", filepath.Join(c.t.TempDir(), "db")).CombinedOutput(); err != nil {
+		c.t.Fatalf("%v\n%s", err, out)
+	}
 	last.stop()
 	wiped.stop()
 	if err := os.RemoveAll(wiped.data(wiped.member)); err != nil {
