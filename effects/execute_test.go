@@ -286,6 +286,23 @@ func TestChangeOfVoters_NeedsRecentHealthCheck(t *testing.T) {
 	}
 }
 
+func TestAddMember_WithoutLockNeedsRecentAlarm(t *testing.T) {
+	full := []string{"memberID:161 alarm:NOSPACE "}
+	for name, test := range map[string]struct {
+		alarms []string
+		pause  time.Duration
+		want   error
+	}{"full": {full, 0, nil}, "no longer full": {nil, 0, ErrChanged}, "full before a pause": {full, 2 * time.Second, ErrChanged}} {
+		r := newRig(t, nil)
+		r.etcd.member(0xa1, "i-a", "10.0.0.1")
+		r.etcd.status["http://10.0.0.1:2379"] = EtcdStatus{Errors: test.alarms}
+		r.Now = func() time.Time { r.now = r.now.Add(test.pause); return r.now }
+		if err := r.checkUnlocked(t.Context(), states.AddMember{Unlocked: true}, r.etcd.list.Members); !errors.Is(err, test.want) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestRemoveMember_KeepsLastVoter(t *testing.T) {
 	r := newRig(t, nil)
 	r.know()
