@@ -19,6 +19,11 @@ func (t *turn) silentPeer() string {
 	}
 	for i := range t.Group.Instances {
 		in := &t.Group.Instances[i]
+		// One that is marked unhealthy need not answer, but its server may: the last query can be older than the group.
+		asked := slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID })
+		if in.Unhealthy && in.Up() && in.ID != t.Self.ID && !asked {
+			return "checking the peers"
+		}
 		if t.mustAnswer(in) && !slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID && p.Answers != Unknown }) {
 			return fmt.Sprintf("waiting for %s to accept or refuse a connection", in.ID)
 		}
