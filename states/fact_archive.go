@@ -43,5 +43,5 @@ type Earlier struct {
 	Known  bool
 	Error  string // why it is not known
 	Own    uint64 // the newest cluster in the archive of this group; 0 if there is none
-	Source uint64 // the same in that of [Config.RestoreFrom]
+	Source uint64 // the newest cluster in [Config.RestoreFrom]
 }

@@ -52,7 +52,7 @@ func (t *turn) hasUnarchivedWrites() bool {
 const drainTimeout = 10 * time.Second
 
 // drains reports whether this member has just stopped because an operator replaces its cluster, and
-// the archive may lack its last changes. Members stop one after the other, and acknowledge writes
+// the archive may lack its last changes. Members stop at different times, and acknowledge writes
 // for as long as they have a quorum.
 func (t *turn) drains() bool {
 	p, a := &t.Process, &t.Archive

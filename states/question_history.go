@@ -230,8 +230,8 @@ func (t *turn) hasRivalSince(since time.Time) bool {
 }
 
 // awaitsData reports whether the server of an instance has joined this cluster, and has not received
-// the data yet. Before etcd 3.4 it votes all the same, and may be needed for a quorum. Its own list is
-// that of the founders at best, so only a later member list shows that it has not joined this member.
+// the data yet. Before etcd 3.4 it votes all the same, and may be needed for a quorum. It lists at most
+// the founders, so only a later member list shows that it has not joined this member.
 func (t *turn) awaitsData(instance string, voters VoterSet) bool {
 	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
 		if p.InstanceID != instance || p.ClusterID != t.Disk.Cluster || p.Empty.IsZero() {
