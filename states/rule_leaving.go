@@ -25,7 +25,7 @@ func (t *turn) leave() verdict {
 	case p.Stopping:
 		return verdict{why: "waiting for etcd to stop"}
 	}
-	if t.holdsUpgradeLock() && !t.newServerUnproven() && t.Cluster.Known == Yes && t.Ending.hasTime(t.Now) {
+	if t.holdsUpgradeLock() && !t.serverUnproven() && t.Cluster.Known == Yes && t.Ending.hasTime(t.Now) {
 		return verdict{
 			why: "releasing the upgrade lock before leaving", needs: Needs{Cluster: fast, Wide: true},
 			commands: t.releaseUpgradeLock("the daemon or its instance is stopping"),
@@ -80,12 +80,14 @@ func (t *turn) stopped() verdict {
 	return v
 }
 
-// newServerUnproven reports whether the new server of an upgrade was started and has not answered yet. The daemon then
-// keeps the lock for its successor, which could not roll back to the old server without the lock. If the instance is
-// terminated, the leader releases the lock.
-func (t *turn) newServerUnproven() bool {
-	lock := &t.Cluster.Upgrade.Lock
-	return t.Process.Minor == lock.To && lock.From != lock.To && t.Local().Answers != Yes
+// serverUnproven reports whether a server that may have been stopped under the upgrade lock has not answered
+// since. The daemon then keeps the lock: no other member may stop, and its successor could not roll back
+// without it. If the instance is terminated, the leader releases the lock. A daemon that exits keeps it only
+// after a known restart, because housekeeping would wait for its return.
+func (t *turn) serverUnproven() bool {
+	u := &t.Cluster.Upgrade
+	restarted := t.Process.Minor == u.Lock.To && u.Lock.From != u.Lock.To || t.Process.Started.After(u.Since)
+	return t.Local().Answers != Yes && (restarted || t.Ending.Shutdown != Yes)
 }
 
 // handOver moves the leadership away and removes this member, if the others have a quorum without it. If they do not,

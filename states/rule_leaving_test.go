@@ -14,6 +14,7 @@ func TestLeaving_KeepsUpgradeLockOfUnprovenServer(t *testing.T) {
 		{"new server answers", []string{"process running 3.7", "local i-a leader i-b", "lock i-a 3.6 to 3.7"}, true},
 		{"new server does not answer", []string{"process running 3.7", "local silent", "lock i-a 3.6 to 3.7"}, false},
 		{"new server not queried", []string{"process running 3.7", "local unknown", "lock i-a 3.6 to 3.7"}, false},
+		{"old server was restarted", []string{"lock i-a 3.6 to 3.7", "tick 1s", "process stopped", "process running 3.6", "local silent"}, false},
 		{"patch upgrade, server unknown", []string{"process running 3.6", "local silent", "lock i-a 3.6 to 3.6.17"}, true},
 	} {
 		lines := append([]string{"state Upgrading"}, c.lines...)
