@@ -208,7 +208,7 @@ func (p *Plan) apply(ctx context.Context, path string, room func(int64) error, p
 	if err := forgetDowngrade(db); err != nil {
 		return err
 	}
-	err = ReadEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, func(r Revision) error {
+	err = readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(r Revision) error {
 		progress("apply the events", r.Revision-p.Base.Revision, p.Revision-p.Base.Revision)
 		return a.apply(r)
 	})
@@ -255,7 +255,7 @@ func (a *applier) apply(r Revision) error {
 		if err != nil {
 			return err
 		}
-		if err := a.keys.Put(recordKey(r.Revision, int64(i), deleted), record); err != nil {
+		if err := a.keys.Put(recordKey(r.Revision, int64(r.offset+i), deleted), record); err != nil {
 			return err
 		}
 		a.size += len(record)

@@ -2,8 +2,11 @@ package archive
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"math"
 	"slices"
@@ -39,6 +42,7 @@ const (
 type trail struct {
 	revisions []trace
 	keys      []*mvccpb.KeyValue // that were changed last; see digest
+	sum       hash.Hash          // of the parts of the last revision
 }
 
 // trace identifies the events of a revision.
@@ -46,11 +50,12 @@ type trace struct {
 	revision int64
 	sum      string
 	deletes  bool
+	memory   int64 // that a server needs to deliver them, roughly
 }
 
 // read adds an object, and returns the end of the archive after it.
 func (t *trail) read(ctx context.Context, store Store, name string) (head, error) {
-	r := &request{}
+	r := &request{inParts: true}
 	content, sum, err := open(ctx, store, name, &r.header, &r.header.Body)
 	if err != nil {
 		if errors.Is(err, ErrDamaged) {
@@ -77,8 +82,10 @@ func (t *trail) read(ctx context.Context, store Store, name string) (head, error
 }
 
 func (t *trail) add(r Revision) error {
-	one, err := traceOf(r.Revision, r.Events)
-	t.revisions = append(t.revisions, one)
+	if r.offset == 0 {
+		t.revisions, t.sum = append(t.revisions, trace{revision: r.Revision}), sha256.New()
+	}
+	err := t.revisions[len(t.revisions)-1].add(t.sum, r.Events)
 	if len(t.revisions) == 2*comparedRevisions {
 		t.revisions = slices.Clone(t.revisions[comparedRevisions:])
 	}
@@ -90,9 +97,20 @@ func (t *trail) add(r Revision) error {
 }
 
 func traceOf(revision int64, events []*mvccpb.Event) (trace, error) {
+	one := trace{revision: revision}
+	err := one.add(sha256.New(), events)
+	return one, err
+}
+
+// add adds events to a trace, and to its checksum.
+func (t *trace) add(sum hash.Hash, events []*mvccpb.Event) error {
+	const perEvent = 200
 	records, err := encode(events)
-	deletes := slices.ContainsFunc(events, func(e *mvccpb.Event) bool { return e.GetType() == mvccpb.Event_DELETE })
-	return trace{revision, checksum(records), deletes}, err
+	sum.Write(records)
+	t.sum = hex.EncodeToString(sum.Sum(nil))
+	t.memory += int64(len(records) + perEvent*len(events))
+	t.deletes = t.deletes || slices.ContainsFunc(events, func(e *mvccpb.Event) bool { return e.GetType() == mvccpb.Event_DELETE })
+	return err
 }
 
 // digest replaces a value by its checksum, because it may be large. A deleted key has no version.
@@ -103,17 +121,24 @@ func digest(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 	}
 }
 
-// sameEvents compares the revisions up to one with those of the cluster, and returns how many are
-// the same. It leaves out what the cluster has compacted.
+// sameEvents compares the revisions with those of a cluster that is at a revision, and returns how many
+// are the same. It leaves out what the cluster has compacted.
 func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
 	list := slices.DeleteFunc(slices.Clone(t.revisions), func(one trace) bool { return one.revision > until })
-	for len(list) > 0 {
-		if same, err = watchAgain(ctx, etcd, list); !errors.Is(err, ErrCompacted) {
+	cheap := cheapToWatch(list, until)
+	if past, ok := etcd.(keyReader); ok && len(cheap) < len(list) {
+		if same, err = t.sameVersions(ctx, past, until); err != nil {
 			return same, err
+		}
+		list = cheap
+	}
+	for len(list) > 0 {
+		if watched, err := watchAgain(ctx, etcd, list); !errors.Is(err, ErrCompacted) {
+			return same + watched, err
 		}
 		list = list[(len(list)+1)/2:]
 	}
-	return 0, nil
+	return same, nil
 }
 
 // watchAgain compares revisions with those that a watch delivers.
@@ -172,11 +197,9 @@ func oneRevision(list []*mvccpb.Event) int {
 	return n
 }
 
-// sameKeys compares the keys that were changed last before a revision, and returns how many the
-// cluster has unchanged. The others were changed since.
-func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
-	last := map[string]*mvccpb.KeyValue{}
-	var names []string
+// lastChanges returns the keys that were changed last up to a revision, and their last change.
+func (t *trail) lastChanges(until int64) (names []string, last map[string]*mvccpb.KeyValue) {
+	last = map[string]*mvccpb.KeyValue{}
 	for _, kv := range t.keys {
 		if kv.GetModRevision() > until {
 			break
@@ -186,6 +209,13 @@ func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int,
 		}
 		last[string(kv.GetKey())] = kv
 	}
+	return names, last
+}
+
+// sameKeys compares the keys that were changed last before a revision, and returns how many the
+// cluster has unchanged. The others were changed since.
+func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
+	names, last := t.lastChanges(until)
 	if len(names) == 0 {
 		return 0, nil
 	}
@@ -282,7 +312,7 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 		return false, fmt.Errorf("%w: it is at revision %d, and the archive ends at %d", errOther, state.Revision, e.last)
 	}
 	until := min(state.Revision, max(e.last, 1))
-	events, err := e.sameEvents(ctx, etcd, until)
+	events, err := e.sameEvents(ctx, etcd, state.Revision)
 	if err != nil {
 		return events > 0, err
 	}

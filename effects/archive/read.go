@@ -22,7 +22,11 @@ type Revision struct {
 	Revision int64
 	Events   []*mvccpb.Event
 	Header   *EventsHeader // of the object that contains it
+	offset   int           // of Events within the revision, if that is read in parts
 }
+
+// partEvents is the size of a part. One revision can delete millions of keys. Tests change it.
+var partEvents = 10_000
 
 // Time returns the second in which the revision was written, or the last one in which that is possible.
 func (r *Revision) Time() time.Time { return time.Unix(r.Header.markOf(r.Revision).Second, 0).UTC() }
@@ -33,6 +37,7 @@ type request struct {
 	header  EventsHeader
 	sum     string
 	err     error
+	inParts bool // large revisions are handed on in parts
 }
 
 // readObjects opens objects, several ahead, and passes them to each in order. It checks the chain of
@@ -84,7 +89,12 @@ func readObjects(ctx context.Context, store Store, objects []Object, each func(*
 
 // ReadEvents calls each for the revisions after one and up to another, which the objects contain. It returns an error if one is missing.
 func ReadEvents(ctx context.Context, store Store, objects []Object, after, until int64, each func(Revision) error) error {
+	return readEvents(ctx, store, objects, after, until, false, each)
+}
+
+func readEvents(ctx context.Context, store Store, objects []Object, after, until int64, inParts bool, each func(Revision) error) error {
 	err := readObjects(ctx, store, objects, func(r *request) (err error) {
+		r.inParts = inParts
 		after, err = r.read(after, until, each)
 		return err
 	})
@@ -142,14 +152,16 @@ func (r *request) read(after, until int64, each func(Revision) error) (int64, er
 	}
 	in := bufio.NewReader(r.content)
 	current := Revision{Header: &r.header}
-	hand := func() error {
+	hand := func(isLast bool) error {
 		if current.Revision <= after || current.Revision > until {
 			return nil
 		}
 		if current.Revision != after+1 {
 			return fmt.Errorf("%w: revision %d is missing", ErrDamaged, after+1)
 		}
-		after = current.Revision
+		if isLast {
+			after = current.Revision
+		}
 		return each(current)
 	}
 	var buffer []byte
@@ -159,17 +171,21 @@ func (r *request) read(after, until int64, each func(Revision) error) (int64, er
 			if !r.header.Gap && current.Revision != r.header.Last {
 				return after, fmt.Errorf("%w: the events end at revision %d instead of %d", ErrDamaged, current.Revision, r.header.Last)
 			}
-			err = hand()
+			err = hand(true)
 			return after, err
 		}
 		if err != nil {
 			return after, r.content.explain(err)
 		}
 		if revision := e.GetKv().GetModRevision(); revision != current.Revision {
-			if err := hand(); err != nil {
-				return after, err
-			}
-			current.Revision, current.Events = revision, nil
+			err = hand(true)
+			current = Revision{Revision: revision, Header: &r.header}
+		} else if r.inParts && len(current.Events) == partEvents {
+			err = hand(false)
+			current.offset, current.Events = current.offset+partEvents, nil
+		}
+		if err != nil {
+			return after, err
 		}
 		current.Events = append(current.Events, e)
 	}

@@ -243,6 +243,15 @@ func (c *Client) Newest(ctx context.Context, keys []string) (list []*mvccpb.KeyV
 	return list, err
 }
 
+// KeyAt returns a key as it was at a revision, or nil, or [archive.ErrCompacted].
+func (c *Client) KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error) {
+	page, err := c.page(ctx, key, key+"\x00", revision, 1)
+	if err != nil || len(page.Kvs) == 0 {
+		return nil, err
+	}
+	return page.Kvs[0], nil
+}
+
 // Pages of a range. The first is small, because a caller may only ask whether a revision exists.
 // etcd counts all remaining keys for each page, so small pages make a long range quadratic.
 const (
