@@ -56,3 +56,11 @@ func (t *turn) voterList() []ClaimMember {
 	sortByID(list)
 	return list
 }
+
+// restoreFor returns the command that gets the data of a claim onto this instance.
+func (t *turn) restoreFor(r *ClaimRecord) RestoreData {
+	return RestoreData{
+		Clusters: r.sources(), Kept: r.Restore.Kept, Revision: r.Restore.Revision, Of: t.Name, Replaced: r.Replaced,
+		Minor: t.Wanted, Name: t.Self.ID, Address: t.Self.Address, Token: r.Token,
+	}
+}

@@ -16,6 +16,14 @@ type Archive struct {
 
 	Restoring    string // what the restore of data to this instance does now; empty if none runs
 	RestoreError string // why the last one failed
+	Staging      Staging
+}
+
+// Staging is the data that this daemon prepares before it replaces a cluster that has lost its quorum.
+type Staging struct {
+	Possible bool   // else the data is built after the members have stopped
+	Token    string // of the cluster whose data is complete and checked; empty if there is none
+	Error    string // why the last attempt failed
 }
 
 // behind returns for how long the archive may lack changes.

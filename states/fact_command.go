@@ -131,6 +131,9 @@ type RestoreData struct {
 	Replaced             []uint64     // the replaced clusters that the claim lists
 	Minor                MinorVersion // of the server to start, unless only later ones can read the data
 	Name, Address, Token string
+	// Stage only prepares the data, from what the running member has in place of kept data. A later
+	// command with the same token uses it.
+	Stage bool
 }
 
 // HoldJoinLock acquires the join lock, or renews it if this instance holds it. It never takes the lock from another
@@ -340,6 +343,9 @@ func (FinishArchive) String() string   { return "archive what the stopped etcd h
 func (HoldJoinLock) String() string    { return "hold the join lock" }
 func (ReleaseJoinLock) String() string { return "release the join lock" }
 func (c RestoreData) String() string {
+	if c.Stage {
+		return fmt.Sprintf("stage the newest data of cluster %x", c.Clusters[0])
+	}
 	s := fmt.Sprintf("restore the data of cluster %x from the archive", c.Clusters)
 	if c.Kept {
 		s = fmt.Sprintf("restore the data of cluster %x that was set aside", c.Clusters[0])

@@ -65,7 +65,7 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"zone":         (*goldenCase).zone,         // zone none (not configured) | zone unread | zone nothing | zone published: i-a, i-b
 	"record":       (*goldenCase).record,       // record releaseetcd A 60: 10.0.0.1, 10.0.0.2 (the set exists) | record releaseetcd A (it does not) | record releaseetcd A alias
 	"verified":     (*goldenCase).verified,     // verified never | 7h ago running | 7h ago damaged: DAMAGE | 7h ago failed 5m: ERROR
-	"archive":      (*goldenCase).archive,      // archive none | stopped | finished | running for 2m complete 90s at 5000 old 4000 compacted 3000: ERROR | restoring: 42% | unrestored: ERROR
+	"archive":      (*goldenCase).archive,      // archive none | stopped | finished | running for 2m complete 90s at 5000 old 4000 compacted 3000: ERROR | restoring: 42% | unrestored: ERROR | staged: TOKEN | unstaged: ERROR
 	"refused":      (*goldenCase).refused,      // refused WHY (the settings of the operator, by etcd)
 	"listens":      (*goldenCase).listens,      // listens http://127.0.0.1:12379 (the running server, for clients)
 	"flags":        (*goldenCase).flags,        // flags debug enable-v2 (those that an operator has set for etcd)
@@ -262,6 +262,10 @@ func (d *goldenCase) archive(rest string) error {
 	switch words[0] {
 	case "restoring":
 		a.Restoring, a.Error = text, ""
+	case "staged":
+		a.Staging, a.Error = Staging{Possible: true, Token: text}, ""
+	case "unstaged":
+		a.Staging, a.Error = Staging{Possible: true, Error: text}, ""
 	case "unrestored":
 		a.RestoreError, a.Error = text, ""
 	}

@@ -20,6 +20,9 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		}
 		return unless(o.Process.Running != Yes && (o.Disk.State == DiskMember || o.Disk.State == DiskBroken), "no data, or a server is running")
 	case RestoreData:
+		if c.Stage {
+			return unless(o.Cluster.Known == No && c.Clusters[0] == o.Disk.Cluster, "there is a quorum, or other data")
+		}
 		r := &o.Claim.Record
 		wanted := r.State == ClaimPending && r.Restore.Cluster != 0 && len(r.Members) == 1 && r.Members[0] == ClaimMember{o.Self.ID, o.Self.Address}
 		return unless(wanted && s == Bootstrapping && o.Disk.State == DiskEmpty && o.Process.Running != Yes && o.Archive.Configured, "the claim does not say so, or there is data")
@@ -303,6 +306,8 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 	switch {
 	case s != Running && s != Upgrading || o.Cluster.Known != No || 2*left > voters:
 		return "the quorum may return"
+	case o.Archive.Staging.Possible && o.Archive.Staging.Token != c.New.Token:
+		return "the data is not staged"
 	case mine < most:
 		return "another member has later changes"
 	case o.Claim.Record.ClusterID != o.Disk.Cluster || !c.Old.Equal(&o.Claim.Record) || !slices.Contains(c.New.Replaced, o.Disk.Cluster):

@@ -3,6 +3,7 @@ package states
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // inPendingClaim reports whether this instance is one of those that are to form the cluster. The
@@ -87,4 +88,8 @@ func (t *turn) hasOnlyCopy() bool {
 const reviewReason = "waiting for an operator to approve the restored data: run etcd-appliance restore --cluster"
 
 // newToken returns a token that no other bootstrap has.
-func (t *turn) newToken() string { return fmt.Sprintf("%s-%s-%d", t.Name, t.Self.ID, t.Now.Unix()) }
+func (t *turn) newToken() string { return t.tokenAt(t.Now) }
+
+func (t *turn) tokenAt(at time.Time) string {
+	return fmt.Sprintf("%s-%s-%d", t.Name, t.Self.ID, at.Unix())
+}

@@ -190,10 +190,7 @@ func (t *turn) restoreData(needs Needs) verdict {
 			v.why += ": " + a.RestoreError
 		}
 		t.reportRestore(&v)
-		v.commands = []Command{RestoreData{
-			Clusters: r.sources(), Kept: r.Restore.Kept, Revision: r.Restore.Revision, Of: t.Name, Replaced: r.Replaced,
-			Minor: t.Wanted, Name: t.Self.ID, Address: t.Self.Address, Token: r.Token,
-		}}
+		v.commands = []Command{t.restoreFor(r)}
 	}
 	return v
 }

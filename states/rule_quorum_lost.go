@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // recoverCluster replaces a cluster whose quorum cannot return, once that has been so for
@@ -19,16 +20,29 @@ func (t *turn) recoverCluster(v *verdict) {
 	v.lost = cmp.Or(t.lost, t.Now)
 	atMost(&v.needs.Peers, medium)
 	v.why = "too many members are terminated for a quorum: "
-	why := t.recoveryWaits()
+	why, replace := t.recoveryWaits(), t.replaceCluster(v.lost)
 	switch {
 	case why != "":
 		v.why += "not replacing the cluster: " + why
 	case t.Now.Sub(v.lost) < t.RecoverAfter:
 		v.why += fmt.Sprintf("waiting %s before this instance replaces the cluster", t.RecoverAfter)
+	case t.Archive.Staging.Possible && t.Archive.Staging.Token != replace.New.Token:
+		t.stageRecovery(v, &replace.New)
 	default:
 		v.why += "replacing the cluster, with the data of this instance"
-		v.commands = append(v.commands, t.replaceCluster())
+		v.commands = append(v.commands, replace)
 	}
+}
+
+// stageRecovery prepares the data for a claim. No member stops before that has succeeded.
+func (t *turn) stageRecovery(v *verdict, next *ClaimRecord) {
+	v.why += "preparing the data of a new cluster"
+	if problem := t.Archive.Staging.Error; problem != "" {
+		v.report(RestoreFailed, "cannot prepare the data of a new cluster, so the old one is unchanged: "+problem)
+	}
+	stage := t.restoreFor(next)
+	stage.Stage = true
+	v.commands = append(v.commands, stage)
 }
 
 // recoveryWaits returns why this instance must not replace the cluster now; empty if it may. Every
@@ -76,11 +90,11 @@ func (t *turn) recoveryWaits() string {
 
 // replaceCluster returns the change of the claim with which the other members learn that their
 // cluster was replaced. The claim can be changed only once from the same content, so only one
-// daemon succeeds.
-func (t *turn) replaceCluster() UpdateClaim {
+// daemon succeeds. The token stays the same while the loss lasts, because it is in the staged data.
+func (t *turn) replaceCluster(lost time.Time) UpdateClaim {
 	old := t.Claim.Record
 	from := Restore{Cluster: t.Disk.Cluster, Kept: true}
-	c := UpdateClaim{Old: old, New: old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, t.newToken()+automatic, from, t.Disk.Cluster)}
+	c := UpdateClaim{Old: old, New: old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, t.tokenAt(lost)+automatic, from, t.Disk.Cluster)}
 	for i := range t.Cluster.Remaining {
 		if m := &t.Cluster.Remaining[i]; m.Applied > 0 {
 			c.Same = append(c.Same, m.Address)

@@ -27,26 +27,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
-func TestRecover_ContinuesWithTheRemainingMember(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
-	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
-	c.put(0, 100)
-	c.replicated()
-	left := view.InService()[0]
-	if out, err := c.on(&left, "recover", "--yes").CombinedOutput(); err == nil || !strings.Contains(string(out), "there is nothing to recover") {
-		t.Fatalf("a cluster with a quorum: %v\n%s", err, out)
-	}
-	destroy(ctx, t, c.Rig, view.InService()[1:]...)
-	c.recovers(func() *exec.Cmd { return c.on(&left, "recover", "--yes") })
-	c.expect(0, 100)
-	if _, err := c.WaitDNS(ctx, 3); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Before 3.3 etcd returns no hash of its data, and before 3.4 a server that was restarted without a quorum does not report its revision.
 func TestRecover_FromEtcd32(t *testing.T) {
 	t.Parallel()

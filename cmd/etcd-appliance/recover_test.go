@@ -82,7 +82,7 @@ func TestRecover_ChoosesNewestData(t *testing.T) {
 		"the others have fewer changes": {[]remains{has(7, 11), has(5, 9), has(6, 10)}, 0},
 	} {
 		got := -1
-		for i, newest := 0, newestOf(c.list); i < len(c.list); i++ {
+		for i, newest := 0, newestOf(c.list, "i-elsewhere"); i < len(c.list); i++ {
 			if newest == &c.list[i] {
 				got = i
 			}
@@ -145,5 +145,14 @@ func TestRecover_ReadsInstancesDuringZoneOutage(t *testing.T) {
 	cloud.Refuse(awsfake.AccessDenied, awsfake.Who{Service: "ec2"}, time.Hour)
 	if err := describe(t.Context(), cloud.EC2("test"), ids, found); err == nil {
 		t.Error("no permission, and no error")
+	}
+}
+
+func TestRecover_PrefersThisInstanceOnlyAmongEquals(t *testing.T) {
+	for revision, want := range map[int64]string{6: "i-0a", 7: "i-0b"} {
+		list := []remains{{ClaimMember: states.ClaimMember{ID: "i-0a"}, revision: 7}, {ClaimMember: states.ClaimMember{ID: "i-0b"}, revision: revision}}
+		if got := newestOf(list, "i-0b").ID; got != want {
+			t.Errorf("this instance has revision %d, and %s is chosen", revision, got)
+		}
 	}
 }

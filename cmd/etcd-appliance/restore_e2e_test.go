@@ -35,16 +35,19 @@ type archivedCluster struct {
 // startArchived starts a cluster whose daemons archive it to a moto server, which accepts the credentials of the local cloud.
 func startArchived(ctx context.Context, t *testing.T) (*archivedCluster, *clusterview.View) {
 	t.Helper()
-	servers := rigtest.Etcd(t)
+	return startArchivedWith(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t)}, 3)
+}
+
+func startArchivedWith(ctx context.Context, t *testing.T, o rig.Options, size int) (*archivedCluster, *clusterview.View) {
+	t.Helper()
 	endpoint := startMotoS3(ctx, t, "backups")
 	daemon := filepath.Join(t.TempDir(), "daemon.sh")
 	script := fmt.Sprintf("#!/bin/sh\nAWS_ENDPOINT_URL_S3=%s exec %s \"$@\"\n", endpoint, rigtest.Daemon(t))
 	if err := os.WriteFile(daemon, []byte(script), 0o700); err != nil { //nolint:gosec // the file is executed
 		t.Fatal(err)
 	}
-	r, view := rigtest.Start(ctx, t, rig.Options{
-		EtcdDir: servers, EtcdVersion: "3.7", Daemon: daemon, Args: []string{"--archive-interval=1s"},
-	}, 3)
+	o.EtcdVersion, o.Daemon, o.Args = "3.7", daemon, []string{"--archive-interval=1s"}
+	r, view := rigtest.Start(ctx, t, o, size)
 	return &archivedCluster{r, t, ctx, endpoint}, view
 }
 

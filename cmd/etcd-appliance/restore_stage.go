@@ -30,12 +30,17 @@ type source struct {
 
 	// Known once it is staged.
 	revision    int64
-	first       int64 // the revision at which the new cluster starts
+	first       int64               // the revision at which the new cluster starts
+	minor       states.MinorVersion // of the server that opens it
 	hasChecksum bool
 }
 
-// stage writes the complete data directory of the new cluster into a directory, and checks it.
-func (c *clusterRestore) stage(ctx context.Context, dir, token string) (*source, error) {
+// stage writes the complete data directory of the new cluster, and checks it.
+func (c *clusterRestore) stage(ctx context.Context, token string) (*source, error) {
+	dir, err := c.dir.BeginStage(token)
+	if err != nil {
+		return nil, err
+	}
 	progress, done := operator.ShowProgress(c.out)
 	defer done()
 	s, err := c.fetch(ctx, filepath.Join(dir, "snapshot.db"), progress)
@@ -52,7 +57,8 @@ func (c *clusterRestore) stage(ctx context.Context, dir, token string) (*source,
 	}
 	progress("write the data directory", 0, 0)
 	databases := connect.Databases(&c.config, c.dir)
-	size, err := databases.Stage(ctx, s.path, bump, states.StartEtcd{Name: c.here.Instance, Address: c.here.Address, Token: token})
+	start := states.StartEtcd{Minor: s.minor, Name: c.here.Instance, Address: c.here.Address, Token: token}
+	size, err := databases.Stage(ctx, s.path, s.revision, bump, start)
 	if err == nil && size >= databases.Quota {
 		err = cli.WithHint(fmt.Errorf("the data takes %d MiB, and the quota is %d MiB, so etcd would refuse writes", size>>20, databases.Quota>>20),
 			"raise the quota on all instances, with --etcd-arg=--quota-backend-bytes=BYTES or a larger volume")
@@ -66,7 +72,8 @@ func (c *clusterRestore) inspect(ctx context.Context, s *source) (bump int64, er
 	if err != nil {
 		return 0, err
 	}
-	if _, err := archiver.ServerFor(datadir.DatabaseVersion(s.path), c.config.EtcdVersion, installed); err != nil {
+	wanted, _ := states.ParseVersion(c.here.Etcd.Wanted) // only the daemon knows the tag of the group
+	if s.minor, err = archiver.ServerFor(datadir.DatabaseVersion(s.path), wanted.MinorOf(), installed); err != nil {
 		return 0, err
 	}
 	database, err := archive.Inspect(s.path, 1)

@@ -75,7 +75,7 @@ func refuses(t *testing.T, cmd *exec.Cmd, want string) {
 
 func (c *archivedCluster) hasNothingStaged(in *clusterview.Instance) {
 	c.t.Helper()
-	if left, _ := filepath.Glob(filepath.Join(c.Dir(), in.ID, "data", "staged", "*")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(c.Dir(), in.ID, "data", "staged*", "*")); len(left) > 0 {
 		c.t.Errorf("%s is left", left)
 	}
 }

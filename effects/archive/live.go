@@ -70,21 +70,7 @@ func DropHistory(path string, quota int64) error {
 		if needless := tx.Size() < min(quota, live+live/2+8<<20); needless || CheckSpace(path, live+live/2) != nil {
 			return nil //nolint:nilerr // the database works as it is
 		}
-		db, err := bolt.Open(small, 0o600, openOptions)
-		if err != nil {
-			return err
-		}
-		err = tx.ForEach(func(name []byte, b *bolt.Bucket) error {
-			if bytes.Equal(name, keyBucket) {
-				return writeBucket(db, name, records)
-			}
-			return writeBucket(db, name, func(yield func(k, v []byte) bool) {
-				c := b.Cursor()
-				for k, v := c.First(); k != nil && yield(k, v); k, v = c.Next() {
-				}
-			})
-		})
-		if err := errors.Join(err, db.Sync(), db.Close()); err != nil {
+		if err := writeDatabase(small, tx, records); err != nil {
 			return err
 		}
 		return os.Rename(small, path)

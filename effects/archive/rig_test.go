@@ -47,7 +47,7 @@ func runWriter(endpoint string) {
 
 // program is a process that can be killed and started again.
 type program struct {
-	t    *testing.T
+	t    testing.TB
 	log  string
 	env  []string
 	args []string
@@ -55,7 +55,7 @@ type program struct {
 	cmd  *exec.Cmd
 }
 
-func start(t *testing.T, log string, env []string, args ...string) *program {
+func start(t testing.TB, log string, env []string, args ...string) *program {
 	p := &program{t: t, log: log, env: env, args: args}
 	p.start()
 	t.Cleanup(func() {
@@ -95,7 +95,7 @@ func (p *program) kill() {
 	}
 }
 
-func freePort(t *testing.T) int {
+func freePort(t testing.TB) int {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func freePort(t *testing.T) int {
 }
 
 // startS3 starts versitygw (https://github.com/versity/versitygw), an S3 server that is not ours.
-func startS3(t *testing.T) (*program, *s3.Client) {
+func startS3(t testing.TB) (*program, *s3.Client) {
 	binary, err := filepath.Abs("../../.cache/s3/versitygw")
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func startS3(t *testing.T) (*program, *s3.Client) {
 	return server, client
 }
 
-func until(t *testing.T, what string, done func() error) {
+func until(t testing.TB, what string, done func() error) {
 	t.Helper()
 	var err error
 	for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(50 * time.Millisecond) {
@@ -144,7 +144,7 @@ func until(t *testing.T, what string, done func() error) {
 	t.Fatalf("%s: %v", what, err)
 }
 
-func etcdBinary(t *testing.T, name string) string {
+func etcdBinary(t testing.TB, name string) string {
 	t.Helper()
 	dir := os.Getenv("ETCD_DIR")
 	if dir == "" {
@@ -164,17 +164,17 @@ func etcdBinary(t *testing.T, name string) string {
 var versions = []string{"3.0", "3.2", "3.4", "3.5", "3.6", "3.7"}
 
 // startEtcd starts a server of one member.
-func startEtcd(t *testing.T, version, dir string) (*program, string) {
+func startEtcd(t testing.TB, version, dir string, flags ...string) (*program, string) {
 	client, peer := fmt.Sprintf("http://127.0.0.1:%d", freePort(t)), fmt.Sprintf("http://127.0.0.1:%d", freePort(t))
 	args := []string{etcdBinary(t, version+"/etcd"), "--data-dir", dir, "--name", "m", "--listen-client-urls", client, "--advertise-client-urls", client,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "m=" + peer}
 	if version >= "3.5" { // the others do not know all of these
 		args = append(args, "--unsafe-no-fsync", "--max-txn-ops", "2000", "--bcrypt-cost", "4", "--log-level", "warn")
 	}
-	return start(t, dir+".log", nil, args...), client
+	return start(t, dir+".log", nil, append(args, flags...)...), client
 }
 
-func connect(t *testing.T, endpoint, user string) *clientv3.Client {
+func connect(t testing.TB, endpoint, user string) *clientv3.Client {
 	t.Helper()
 	name, password, _ := strings.Cut(user, ":")
 	var c *clientv3.Client

@@ -38,9 +38,10 @@ type built struct {
 	Database
 	history states.History
 	placed  func()
+	later   int64 // than revision 1
 }
 
-func (d *built) Revision() int64                  { return 1 }
+func (d *built) Revision() int64                  { return 1 + d.later }
 func (d *built) Needs() states.MinorVersion       { return states.MinorVersion{} }
 func (d *built) History() (states.History, error) { return d.history, nil }
 func (d *built) Close()                           {}
@@ -148,6 +149,28 @@ func TestRestore_PrefersTheOwnArchive(t *testing.T) {
 		New(p).Restore(states.RestoreData{Clusters: []uint64{8, 7}})
 		if bench.run(); (other.placed != "") != test.foreign || (own.placed == "") != test.foreign {
 			t.Errorf("%s: it has restored %q from it, and %q from the other", name, own.placed, other.placed)
+		}
+	}
+}
+
+type keptOnly struct {
+	Databases
+	data *built
+}
+
+func (k keptOnly) Kept(uint64) (Database, error) { return k.data, nil }
+
+// The quorum can return between the staging and the stop.
+func TestRestore_PrefersKeptDataThatIsLaterThanStaged(t *testing.T) {
+	for later, want := range []string{"staged", "kept"} {
+		bench, placed := &bench{now: time.Unix(1e9, 0)}, ""
+		p := bench.ports()
+		p.Store, p.Data = snapshots{}, keptOnly{data: &built{later: int64(later), placed: func() { placed = "kept" }}}
+		p.Servers = func() ([]states.MinorVersion, error) { return []states.MinorVersion{{Major: 3, Minor: 7}}, nil }
+		p.Staged = func(string) Database { return &built{placed: func() { placed = "staged" }} }
+		New(p).Restore(states.RestoreData{Clusters: []uint64{7}, Kept: true})
+		if bench.run(); placed != want {
+			t.Errorf("it has restored %q instead of %q", placed, want)
 		}
 	}
 }

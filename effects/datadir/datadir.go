@@ -205,6 +205,7 @@ func (d *Dir) RecordStart(start states.StartEtcd) error {
 		if err := d.clearLeftover(); err != nil {
 			return err
 		}
+		d.clearAutoStage() // another instance has replaced the cluster
 		rec.Joined, rec.Restored, rec.Token, rec.Member = false, false, start.Token, ""
 		rec.Voters, rec.VoterIDs = "", ""
 	}

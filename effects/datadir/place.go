@@ -38,7 +38,7 @@ func (d *Dir) KeptDatabase(cluster uint64) (string, error) {
 // Import keeps the data that fill writes into an empty directory, as if this instance had set it aside, and returns the ID of its cluster. Root may
 // call it: the files get the owner of the data directory.
 //
-// Deprecated: use [Dir.Stage].
+// Deprecated: use [Dir.BeginStage].
 func (d *Dir) Import(fill func(dir string) error) (dir string, cluster uint64, err error) {
 	if dir, err = d.makeAside(keptName, "from a snapshot file"); err != nil {
 		return "", 0, fmt.Errorf("keep the data: %w", explain(err))
@@ -105,5 +105,6 @@ func (d *Dir) Place(data string, start states.StartEtcd) error {
 	if err := os.Rename(filepath.Join(data, "member"), filepath.Join(d.etcd, "member")); err != nil {
 		return fmt.Errorf("move the restored data: %w", explain(err))
 	}
+	defer d.clearAutoStage()
 	return errors.Join(syncDir(d.etcd), syncDir(d.root), os.RemoveAll(data))
 }

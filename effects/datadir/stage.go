@@ -4,20 +4,32 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// stagedName is the directory in which restore --cluster prepares data before any member stops. It
-// is on the volume of the data, so that the daemon only has to rename it.
-const stagedName = "staged"
+// The directories in which data is prepared before any member stops. They are on the volume of the
+// data, so that the daemon only has to rename it.
+const (
+	stagedName     = "staged"      // by an operator's command
+	autoStagedName = "staged-auto" // by the daemon, which must not delete what an operator has confirmed
+)
+
+func isAutomatic(token string) bool { return (&states.ClaimRecord{Token: token}).IsAutomatic() }
 
 // StagedDir returns where the data of the cluster with a token is staged. A token comes from the
 // claim, and may not be a valid file name.
 func (d *Dir) StagedDir(token string) string {
-	return filepath.Join(d.volume(), stagedName, fmt.Sprintf("%.8x", sha256.Sum256([]byte(token))))
+	parent := stagedName
+	if isAutomatic(token) {
+		parent = autoStagedName
+	}
+	return filepath.Join(d.volume(), parent, fmt.Sprintf("%.8x", sha256.Sum256([]byte(token))))
 }
 
 // ErrStaging is returned by [Dir.LockStage] while another process has the lock.
@@ -43,34 +55,44 @@ func (d *Dir) LockStage() (unlock func() error, err error) {
 	return f.Close, nil
 }
 
-// ClearStage deletes all staged data but that for a token. The caller has the lock. Staged data is
-// a copy on which no server has run.
+// ClearStage deletes what commands have staged, but for the data of a token. The caller has the lock.
+// Staged data is a copy that no client has used.
 func (d *Dir) ClearStage(token string) error {
-	wanted := d.StagedDir(token)
-	entries, err := os.ReadDir(filepath.Dir(wanted))
+	parent := filepath.Join(d.volume(), stagedName)
+	entries, err := os.ReadDir(parent)
 	for _, e := range entries {
-		if e.Name() != filepath.Base(wanted) {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(filepath.Dir(wanted), e.Name())))
+		if dir := filepath.Join(parent, e.Name()); dir != d.StagedDir(token) {
+			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}
 	return err
 }
 
-// Stage lets fill write into the empty [Dir.StagedDir]. Root may call it: the files get the owner of
-// the data directory.
-func (d *Dir) Stage(token string, fill func(dir string) error) error {
+// clearAutoStage deletes what the daemon has staged. A failure only costs space.
+func (d *Dir) clearAutoStage() { _ = os.RemoveAll(filepath.Join(d.volume(), autoStagedName)) }
+
+// BeginStage returns the empty [Dir.StagedDir].
+func (d *Dir) BeginStage(token string) (string, error) {
+	if isAutomatic(token) {
+		d.clearAutoStage()
+	}
 	dir := d.StagedDir(token)
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return explain(err)
+	if err := os.RemoveAll(dir); err != nil {
+		return "", explain(err)
 	}
-	if err := fill(dir); err != nil {
-		return errors.Join(err, os.RemoveAll(dir))
-	}
-	// The claim that follows must not outlast these names in a power failure.
-	data := filepath.Join(dir, "etcd")
-	err := d.own(filepath.Dir(dir), dir)
-	for _, path := range []string{filepath.Join(data, "member", "snap"), data, dir, filepath.Dir(dir), d.volume()} {
-		err = errors.Join(err, syncDir(path))
-	}
-	return err
+	return dir, explain(os.MkdirAll(dir, 0o700))
+}
+
+// FinishStage syncs staged data, because the claim that follows must not outlast it in a power
+// failure. Root may call it: the files get the owner of the data directory.
+func (d *Dir) FinishStage(token string) error {
+	dir := d.StagedDir(token)
+	owned := d.own(filepath.Dir(dir), dir)
+	synced := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() && !e.Type().IsRegular() {
+			return err
+		}
+		return syncDir(path)
+	})
+	return errors.Join(owned, synced, syncDir(filepath.Dir(dir)), syncDir(d.volume()))
 }

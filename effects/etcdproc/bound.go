@@ -2,8 +2,11 @@ package etcdproc
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"os/exec"
 	"runtime"
+	"strings"
 	"syscall"
 )
 
@@ -30,4 +33,15 @@ func Bound(cmd *exec.Cmd, started ...func()) (output string, err error) {
 	}
 	err = cmd.Wait()
 	return out.String(), err
+}
+
+// WithLastLine adds to the error of a Go program what it has printed last, without a stack trace.
+func WithLastLine(err error, output string) error {
+	output, _, _ = strings.Cut(output, "\ngoroutine ") // the cause of a panic precedes its stack
+	output = strings.TrimSpace(output)
+	line, _, _ := strings.Cut(output[strings.LastIndexByte(output, '\n')+1:], `,"stacktrace":`)
+	if err == nil {
+		return errors.New(line)
+	}
+	return fmt.Errorf("%w: %s", err, line)
 }

@@ -26,6 +26,7 @@ type Command struct {
 	hook     string           // that is completed
 	outcome  string           // of the hook
 	records  []string         // addresses that are published; nil: it does not publish any
+	token    string           // of the cluster that replaces another
 	replaced uint64           // the cluster that is replaced by one with the data of this instance
 	repeated *repetition
 

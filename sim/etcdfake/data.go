@@ -106,6 +106,32 @@ func (n *Node) Kept(cluster uint64) (*Data, error) {
 	return nil, fmt.Errorf("this instance has no data of cluster %x", cluster)
 }
 
+// Copy returns the database of the member, whether or not its server runs.
+func (n *Node) Copy(cluster uint64) (*Data, error) {
+	n.world.Advance()
+	switch d := n.disk; {
+	case n.DiskError != nil:
+		return nil, n.DiskError
+	case d.state != states.DiskMember || d.damage != intact || d.cluster.id != cluster:
+		return nil, fmt.Errorf("this instance has no intact data of cluster %x", cluster)
+	default:
+		return d.cluster.data(d.cluster.revisionAt(d.written())), nil
+	}
+}
+
+// HasData reports whether the disk has data of a cluster, in use or set aside.
+func (n *Node) HasData(cluster uint64) bool {
+	if c := n.disk.cluster; c != nil && c.id == cluster {
+		return true
+	}
+	for _, d := range n.allAside() {
+		if d.cluster != nil && d.cluster.id == cluster {
+			return true
+		}
+	}
+	return false
+}
+
 // Last is the last revision that the data has, and its cluster.
 func (s *Stopped) Last() (*Cluster, int64) { return s.disk.cluster, s.revision }
 

@@ -33,6 +33,7 @@ type Node struct {
 	Daemon *Daemon
 	Second *Daemon // a second daemon on the instance, by mistake; nil: there is none
 	Clock  Clock
+	staged *toStage // on its disk; nil: nothing
 
 	// What faults did to it.
 	DataDamaged   bool                // its data is unreadable, or somebody has replaced it

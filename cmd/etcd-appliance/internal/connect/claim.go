@@ -24,7 +24,7 @@ type Claim struct {
 	store  *effects.Effects
 }
 
-// ErrNoClaim is returned if there is no claim. Then a command can create one with [Claim.RestoreOn].
+// ErrNoClaim is returned if there is no claim. Then a command can create one with [Claim.RestoreAs].
 var ErrNoClaim = errors.New("no cluster has been formed yet, or its claim was deleted")
 
 // OpenClaim reads the claim of a cluster.
@@ -94,18 +94,14 @@ func (c *Claim) Cluster() uint64 {
 	return c.Record.Cluster(c.config.TLS.Peers.Cert != "", c.config.PeerPort)
 }
 
-// RestoreOn lets the daemon of an instance replace the running cluster by one with other data.
-func (c *Claim) RestoreOn(ctx context.Context, instance states.ClaimMember, from states.Restore, running uint64) error {
-	return c.Replace(ctx, c.Record.RestoredOn(instance, c.NewToken(instance.ID), from, c.Cluster(), running))
-}
-
 // NewToken returns the token for a cluster that starts on an instance.
 func (c *Claim) NewToken(instance string) string {
 	return fmt.Sprintf("%s-%s-%d", c.name, instance, time.Now().Unix())
 }
 
-// RestoreAs is [Claim.RestoreOn] for data that was staged with a token. The old cluster serves during
-// the staging, and its leader updates the claim. So only the claim of another cluster is a conflict.
+// RestoreAs lets the daemon of an instance replace the running cluster by data that was staged with a
+// token. The old cluster serves during the staging, and its leader updates the claim.
+// So only the claim of another cluster is a conflict.
 func (c *Claim) RestoreAs(ctx context.Context, token string, instance states.ClaimMember, from states.Restore, running uint64) (err error) {
 	seen := c.Record.Token
 	for range 3 {

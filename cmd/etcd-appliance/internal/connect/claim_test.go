@@ -74,7 +74,7 @@ func TestClaim_IsReplacedOnlyAsItWasRead(t *testing.T) {
 	claims := readTwice(t)
 	to := claims[0].Record.Members[1]
 	old := claims[0].Cluster()
-	if err := claims[0].RestoreOn(t.Context(), to, states.Restore{Cluster: 0x1f}, 0x2f); err != nil {
+	if err := claims[0].RestoreAs(t.Context(), claims[0].NewToken(to.ID), to, states.Restore{Cluster: 0x1f}, 0x2f); err != nil {
 		t.Fatal(err)
 	}
 	now := &claims[0].Record
@@ -90,7 +90,7 @@ func TestClaim_IsReplacedOnlyAsItWasRead(t *testing.T) {
 	if len(now.Members) != 1 || !now.Has("i-b") || now.Restore.Cluster != 0x1f || claims[0].Cluster() == 0x1f {
 		t.Errorf("the claim is %s", now)
 	}
-	if err := claims[1].RestoreOn(t.Context(), to, states.Restore{Cluster: 0x1f}, old); err == nil || cli.HintOf(err) != "run the command again" {
+	if err := claims[1].RestoreAs(t.Context(), "second", to, states.Restore{Cluster: 0x1f}, old); err == nil || cli.HintOf(err) != "run the command again" {
 		t.Errorf("replaced another claim than it has read: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 func Databases(c *config.Config, dir *datadir.Dir) etcdutl.Databases {
 	server := etcdproc.Options{StateDir: c.DataDir, ExtraArgs: c.ServerArgs(), PassEnv: c.PassEtcdEnv}
 	return etcdutl.Databases{
-		Dir: dir, Program: etcdutl.Path(c.EtcdDir), PeerPort: c.PeerPort, PeerTLS: c.TLS.Peers.Cert != "", Quota: server.Quota(),
+		Dir: dir, Program: etcdutl.Path(c.EtcdDir), Servers: c.EtcdDir,
+		PeerPort: c.PeerPort, PeerTLS: c.TLS.Peers.Cert != "", Quota: server.Quota(),
 	}
 }

@@ -102,6 +102,7 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 		},
 		Data:    databases,
 		Staged:  databases.Staged,
+		Staging: databases.Staging,
 		Aside:   kept.Data{Dir: dir, Program: "/proc/self/exe", Flags: func(endpoint string) []string { return etcdArguments(c, endpoint) }},
 		Servers: c.Servers,
 		Verify: func(ctx context.Context, endpoint string) error {

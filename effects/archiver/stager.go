@@ -1,0 +1,26 @@
+package archiver
+
+import (
+	"context"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Stage prepares the data with which this instance replaces a cluster that has lost its quorum, while
+// the old server still runs. It is the restore of kept data, with [Ports.Staging] in place of the disk.
+func Stage(ctx context.Context, p Ports, c states.RestoreData, progress archive.Progress) error {
+	p.Data, p.Others = p.Staging(c.Token), nil
+	return (&restorer{ports: &p, watcher: progress}).rebuild(ctx, c)
+}
+
+// staging returns what the restorer has staged.
+func (r *restorer) staging() states.Staging {
+	_, problem := r.progress()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.done != "" && r.ports.Staged(r.done) == nil { // it was used, or deleted
+		r.done = ""
+	}
+	return states.Staging{Possible: r.ports.Staging != nil, Token: r.done, Error: problem}
+}

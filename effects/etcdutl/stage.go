@@ -1,0 +1,119 @@
+package etcdutl
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/archiver"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// manifest describes staged data. It is written last, so data without it is incomplete.
+type manifest struct {
+	Revision int64 `json:"revision"` // before it was raised
+	// The peer URL is in the data, and a command can have other settings than the daemon.
+	PeerPort int  `json:"peer_port"`
+	PeerTLS  bool `json:"peer_tls"`
+}
+
+const manifestName = "staged.json"
+
+// Stage turns a checked database into the data directory that [Databases.Staged] finds, and returns
+// the size of its database. It follows [datadir.Dir.BeginStage], while the old server runs.
+func (d Databases) Stage(ctx context.Context, path string, revision, bump int64, start states.StartEtcd) (size int64, err error) {
+	const logFiles = 2 * 64 << 20 // etcd allocates them in advance
+	data := &database{Databases: d, dir: d.Dir.StagedDir(start.Token), path: path}
+	if err := data.own(true); err != nil {
+		return 0, err
+	}
+	if err := archive.CheckSpace(data.dir, logFiles); err != nil {
+		return 0, err
+	}
+	if err := data.prepare(ctx, bump, start); err != nil {
+		return 0, err
+	}
+	if err := etcdproc.Probe(ctx, d.Servers, start.Minor, filepath.Join(data.dir, "etcd")); err != nil {
+		return 0, err
+	}
+	text, err := json.Marshal(manifest{revision, d.PeerPort, d.PeerTLS})
+	if err != nil {
+		return 0, err
+	}
+	if err := os.WriteFile(filepath.Join(data.dir, manifestName), text, 0o600); err != nil {
+		return 0, err
+	}
+	if err := d.Dir.FinishStage(start.Token); err != nil {
+		return 0, err
+	}
+	return archive.FileSize(databaseIn(data.dir))
+}
+
+// Staged is the port of that name in [archiver.Ports].
+func (d Databases) Staged(token string) archiver.Database {
+	var m manifest
+	dir := d.Dir.StagedDir(token)
+	text, err := os.ReadFile(filepath.Join(dir, manifestName))
+	if err != nil || json.Unmarshal(text, &m) != nil || m.PeerPort != d.PeerPort || m.PeerTLS != d.PeerTLS {
+		return nil
+	}
+	if _, err := os.Stat(databaseIn(dir)); err != nil { // it was placed already
+		return nil
+	}
+	return &database{Databases: d, dir: dir, path: databaseIn(dir), revision: m.Revision, prepared: true}
+}
+
+// Staging is the port of that name in [archiver.Ports].
+func (d Databases) Staging(token string) archiver.Databases { return staging{d, token} }
+
+type staging struct {
+	Databases
+	token string
+}
+
+func (s staging) Kept(uint64) (archiver.Database, error) {
+	return s.fetch(func(path string) error {
+		if err := copyDatabase(filepath.Join(s.Dir.EtcdDir(), "member", "snap", "db"), path, true); err != nil {
+			return err
+		}
+		_, err := archive.CheckFile(path)
+		return err
+	})
+}
+
+func (s staging) Build(ctx context.Context, plan *archive.Plan, progress archive.Progress) (archiver.Database, error) {
+	return s.fetch(func(path string) error { return plan.BuildBesideEtcd(ctx, path, progress) })
+}
+
+func (s staging) fetch(write func(path string) error) (archiver.Database, error) {
+	dir, err := s.Dir.BeginStage(s.token)
+	if err != nil {
+		return nil, err
+	}
+	data, err := s.open(dir, filepath.Join(dir, snapshotName), write)
+	if err != nil {
+		return nil, err
+	}
+	return &toStage{database: data}, nil
+}
+
+// toStage is a database that is staged instead of placed.
+type toStage struct {
+	*database
+	staged bool
+}
+
+func (d *toStage) Place(ctx context.Context, bump int64, start states.StartEtcd) error {
+	_, err := d.Stage(ctx, d.path, d.revision, bump, start)
+	d.staged = err == nil
+	return err
+}
+
+func (d *toStage) Close() {
+	if !d.staged {
+		d.database.Close()
+	}
+}
