@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -75,8 +76,10 @@ type reverter struct {
 	}
 
 	batch []archive.Difference
-	size  int // of the old and new values in the batch
+	size  int  // of the old and new values in the batch
+	large bool // there are several batches
 
+	mu                                 sync.Mutex // of the counts and the output, while a batch is written
 	restored, deleted, skipped, failed int
 }
 
@@ -153,17 +156,34 @@ func (r *reverter) add(ctx context.Context, d archive.Difference) error {
 	if len(r.batch) < 1000 && r.size < 8<<20 {
 		return nil
 	}
+	r.large = true
 	return r.flush(ctx)
 }
 
+// Each member keeps at least its last 5000 transactions in memory, whatever their size
+// (etcdserver/server.go DefaultSnapshotCatchUpEntries). So a large revert writes small ones, many at once.
+const (
+	smallTransaction = 8 << 10 // bytes
+	concurrentWrites = 64
+)
+
 func (r *reverter) flush(ctx context.Context) error {
-	for _, batch := range archive.Batches(r.batch) {
-		if err := r.write(ctx, batch); err != nil {
-			return err
-		}
+	transactions, writers := archive.Batches(r.batch), 1
+	if r.large {
+		transactions, writers = archive.BatchesOf(r.batch, smallTransaction), concurrentWrites
 	}
 	r.batch, r.size = nil, 0
-	return nil
+	failures := make([]error, writers)
+	var all sync.WaitGroup
+	for w := range writers {
+		all.Go(func() {
+			for i := w; i < len(transactions) && failures[w] == nil; i += writers {
+				failures[w] = r.write(ctx, transactions[i])
+			}
+		})
+	}
+	all.Wait()
+	return cmp.Or(failures...)
 }
 
 // write reverts keys in one transaction. If the server refuses it, it tries halves, down to single
@@ -175,6 +195,8 @@ func (r *reverter) write(ctx context.Context, batch []archive.Difference) (err e
 	}
 	switch half := len(batch) / 2; {
 	case err == nil && done:
+		r.mu.Lock()
+		defer r.mu.Unlock()
 		for _, d := range batch {
 			if d.Then == nil {
 				r.deleted++
@@ -190,6 +212,8 @@ func (r *reverter) write(ctx context.Context, batch []archive.Difference) (err e
 		}
 		return r.write(ctx, batch[half:])
 	default:
+		r.mu.Lock()
+		defer r.mu.Unlock()
 		r.failed++
 		fmt.Fprintf(r.out, "  %s: not reverted: %v\n", readable([]byte(batch[0].Key)), cmp.Or(err, errChangedMeanwhile))
 	}

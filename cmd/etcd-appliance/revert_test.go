@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -17,12 +18,17 @@ import (
 
 // limited is a fake etcd that refuses large transactions, and some keys.
 type limited struct {
+	mu         sync.Mutex
+	longest    int // transaction
 	operations int
 	refused    map[string]error // nil: a client has changed the key
 	reverted   []string
 }
 
 func (l *limited) Revert(_ context.Context, list []archive.Difference) (bool, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.longest = max(l.longest, len(list))
 	if len(list) > l.operations {
 		return false, rpctypes.ErrTooManyOps
 	}
@@ -85,6 +91,21 @@ func TestRevert_CountsEachKindOfKey(t *testing.T) {
 		named := strings.Contains(out.String(), c.says) && strings.Contains(out.String(), "allowed/app: ignored")
 		if err != nil || strings.Join(etcd.reverted, " ") != c.writes || !named {
 			t.Errorf("wrote %q: %v\n%s", etcd.reverted, err, &out)
+		}
+	}
+}
+
+func TestRevert_WritesManyKeysInSmallTransactions(t *testing.T) {
+	for keys, longest := range map[int]int{100: 100, 2500: 8} {
+		etcd, out := &limited{operations: 128}, &strings.Builder{}
+		r := reverter{apply: true, to: etcd, out: out}
+		for n := range keys {
+			if err := r.add(t.Context(), archive.Difference{Key: fmt.Sprint(n), Then: &mvccpb.KeyValue{Value: make([]byte, 1000)}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := r.finish(t.Context(), 1, nil); err != nil || len(etcd.reverted) != keys || r.restored != keys || etcd.longest != longest {
+			t.Errorf("%d of %d keys are written and %d counted, up to %d at once: %v", len(etcd.reverted), keys, r.restored, etcd.longest, err)
 		}
 	}
 }

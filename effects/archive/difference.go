@@ -75,8 +75,11 @@ func CompareFile(path, prefix string, read func(each func(*mvccpb.KeyValue) bool
 }
 
 // Batches divides differences into transactions that any server accepts: by default it takes 128 operations and 1.5 MiB.
-func Batches(list []Difference) (batches [][]Difference) {
-	const operations, bytes = 100, 1 << 20
+func Batches(list []Difference) (batches [][]Difference) { return BatchesOf(list, 1<<20) }
+
+// BatchesOf is [Batches] with a lower limit of bytes, which only a single key can exceed.
+func BatchesOf(list []Difference, bytes int) (batches [][]Difference) {
+	const operations = 100
 	size := 0
 	for _, d := range list {
 		n := len(batches)
