@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,6 +42,7 @@ revision, and the new value. The history continues across restores.`,
 			if err != nil {
 				return err
 			}
+			defer debug.SetGCPercent(debug.SetGCPercent(400)) // each request leaves much garbage, and little is kept
 			wanted := func(key string) bool {
 				return len(keys) == 0 && strings.HasPrefix(key, prefix) || len(keys) == 1 && key == keys[0]
 			}
@@ -62,25 +65,33 @@ func printChanges(cmd *cobra.Command, store *archive.Bucket, cluster string, sin
 		return archive.ErrEmpty
 	}
 	found, out := false, cmd.OutOrStdout()
+	progress, clearLine := operator.ShowProgress(cmd.ErrOrStderr())
+	var first, last int64 // of the cluster that is read
 	show := func(r archive.Revision) error {
+		first = cmp.Or(first, r.Revision)
+		progress("read the changes", r.Revision-first, max(last, r.Revision)-first+1)
 		if r.Header.Gap && r.Header.Last > 1 { // the first revision of a cluster has no change
+			clearLine()
 			fmt.Fprintf(out, "%s UTC  revisions %d to %d are not archived\n", operator.UTC(r.Time()), r.Header.First, r.Header.Last)
 		}
 		for _, e := range r.Events {
 			if at := r.Time(); wanted(string(e.GetKv().GetKey())) && !at.Before(since.Truncate(time.Second)) {
 				found = true
+				clearLine()
 				printChange(out, at, r.Revision, e)
 			}
 		}
 		return nil
 	}
 	for i, h := range histories {
-		last, end := h.Last()
+		newest, end := h.Last()
+		first, last = 0, newest
 		if end.Before(since) && i < len(histories)-1 {
 			continue
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "cluster %s in %s, archived up to revision %d of %s UTC\n", h.Folder, operator.URL(store), last, operator.UTC(end))
-		if err := archive.Changes(cmd.Context(), store, h.ID(), since, show); err != nil {
+		err := archive.Changes(cmd.Context(), store, h.ID(), since, show)
+		if clearLine(); err != nil {
 			return err
 		}
 	}

@@ -347,10 +347,20 @@ func (c *content) explain(err error) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, err.Error()) // not wrapped: callers take io.EOF for the end
 }
 
+// decoders are idle. A day has 17,000 objects.
+var decoders sync.Pool
+
+func newDecoder(from io.Reader) (*zstd.Decoder, error) {
+	if idle, ok := decoders.Get().(*zstd.Decoder); ok {
+		return idle, idle.Reset(from)
+	}
+	return zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+}
+
 // Read implements [io.Reader]. It returns an error instead of [io.EOF] if the checksum differs.
 func (c *content) Read(p []byte) (n int, err error) {
 	if c.zstd == nil { // not before, because it needs 2 MiB, and many objects are opened ahead
-		if c.zstd, err = zstd.NewReader(downloaded{c}, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true)); err != nil {
+		if c.zstd, err = newDecoder(downloaded{c}); err != nil {
 			return 0, err
 		}
 	}
@@ -370,9 +380,10 @@ func (c *content) Read(p []byte) (n int, err error) {
 
 // Close ends the download.
 func (c *content) Close() error {
-	if c.zstd != nil {
-		c.zstd.Close()
+	if c.zstd != nil && c.zstd.Reset(nil) == nil {
+		decoders.Put(c.zstd)
 	}
+	c.zstd = nil
 	return c.raw.Close()
 }
 

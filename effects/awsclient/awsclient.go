@@ -15,6 +15,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
@@ -115,6 +116,10 @@ func (c *Clients) load(ctx context.Context) error {
 func newS3(settings aws.Config) *s3.Client {
 	return s3.NewFromConfig(settings, func(o *s3.Options) { // the SDK has set BaseEndpoint before, from wherever it is configured
 		o.UsePathStyle = o.BaseEndpoint != nil // a custom endpoint has no host names for buckets
+		// The archive is read with 128 requests at once. The SDK keeps 10 connections, and would open the others again and again.
+		if client, ok := o.HTTPClient.(*awshttp.BuildableClient); ok {
+			o.HTTPClient = client.WithTransportOptions(func(t *http.Transport) { t.MaxIdleConns, t.MaxIdleConnsPerHost = 256, 256 })
+		}
 	})
 }
 
