@@ -309,3 +309,17 @@ func TestClaim_DistinguishesDamageFromLaterRelease(t *testing.T) {
 		}
 	}
 }
+
+// A daemon must be able to write back each claim that it accepts.
+func FuzzClaim(f *testing.F) {
+	f.Add("v=1 state=pending token=t cluster=0 etcd=3.7 members=i-a=10.0.0.1,i-b=fd00::1 restore=1f@9 lost=1 review=yes replaced=1f,2")
+	f.Add("v=1 state=formed token=t-auto cluster=2f members=i-a=10.0.0.1 restore=1f@kept")
+	f.Add("v=1 state=formed token=t cluster=2f members=i-a=10.0.0.1 restore=1f@9@kept")
+	f.Fuzz(func(t *testing.T, text string) {
+		if record, err := parseClaim(text); err == nil {
+			if _, err := readableClaim(record); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}

@@ -3,12 +3,12 @@ package archive
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"runtime/debug"
+	"syscall"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -53,12 +53,19 @@ func checkStructure(file *os.File) error {
 		if tx.Bucket(keyBucket) == nil {
 			return errors.New("it is not an etcd database")
 		}
-		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
+		if err := checkRecords(nil, tx.Cursor().Bucket()); err != nil {
+			return err
+		}
+		err := tx.ForEach(func(name []byte, b *bolt.Bucket) error {
 			if err := tree.checkBucket(b); err != nil {
 				return err
 			}
 			return checkRecords(name, b)
 		})
+		if err != nil {
+			return err
+		}
+		return tree.checkFreelist(tx)
 	})
 }
 
@@ -97,59 +104,18 @@ func viewUntrusted(file *os.File, view func(*bolt.Tx, *pageTree) error) (err err
 		if tx.Size() > size {
 			return fmt.Errorf("it has %d of %d bytes", size, tx.Size())
 		}
-		pageSize := int64(tx.DB().Info().PageSize)
-		tree := pageTree{file, pageSize, make([]bool, tx.Size()/pageSize)}
-		if err := tree.check(uint64(tx.Cursor().Bucket().Root())); err != nil {
+		data, err := syscall.Mmap(int(file.Fd()), 0, int(tx.Size()), syscall.PROT_READ, syscall.MAP_SHARED)
+		if err != nil {
+			return err
+		}
+		defer syscall.Munmap(data) //nolint:errcheck // it was mapped
+		pageSize := tx.DB().Info().PageSize
+		tree := pageTree{data, uint64(pageSize), make([]bool, len(data)/pageSize)} //nolint:gosec // positive
+		if err := tree.check(uint64(tx.Cursor().Bucket().Root()), nil, true); err != nil {
 			return err
 		}
 		return view(tx, &tree)
 	})
-}
-
-// pageTree finds pages that are referenced twice. bbolt would follow such a cycle until memory runs out.
-type pageTree struct {
-	file     io.ReaderAt
-	pageSize int64
-	seen     []bool
-}
-
-// checkBucket checks the pages of a bucket. A small one is a single page inside its parent. bbolt
-// takes any page that is no leaf for a branch, and such a page for its own child.
-func (t *pageTree) checkBucket(b *bolt.Bucket) error {
-	if b.Root() != 0 {
-		return t.check(uint64(b.Root()))
-	}
-	if b.Stats().InlineBucketInuse == 0 { // it counts only a leaf, with its header
-		return errors.New("the page of a small bucket is invalid")
-	}
-	return nil
-}
-
-// check visits a page and its children (bbolt internal/common/page.go).
-func (t *pageTree) check(id uint64) error {
-	const headerSize, elementSize, branchFlag, leafFlag = 16, 16, 1, 2
-	if id >= uint64(len(t.seen)) || t.seen[id] {
-		return fmt.Errorf("a reference to page %d is invalid", id)
-	}
-	t.seen[id] = true
-	at := int64(id) * t.pageSize //nolint:gosec // within the file
-	var header [headerSize]byte
-	if _, err := t.file.ReadAt(header[:], at); err != nil {
-		return err
-	}
-	flags, count := binary.NativeEndian.Uint16(header[8:]), binary.NativeEndian.Uint16(header[10:])
-	if flags == leafFlag {
-		return nil
-	}
-	if flags != branchFlag || count == 0 {
-		return fmt.Errorf("page %d is invalid", id)
-	}
-	elements := make([]byte, elementSize*int(count))
-	_, err := t.file.ReadAt(elements, at+headerSize)
-	for ; err == nil && len(elements) > 0; elements = elements[elementSize:] {
-		err = t.check(binary.NativeEndian.Uint64(elements[8:]))
-	}
-	return err
 }
 
 func checkRecords(name []byte, b *bolt.Bucket) error {
@@ -163,7 +129,7 @@ func checkRecords(name []byte, b *bolt.Bucket) error {
 		if last = k; !bytes.Equal(name, keyBucket) || len(v) == 0 && revisionOf(k) > 0 {
 			return nil
 		}
-		if proto.Unmarshal(v, &kv) != nil || !isDeletion(k) && kv.GetModRevision() != revisionOf(k) {
+		if revisionOf(k) <= 0 || proto.Unmarshal(v, &kv) != nil || !isDeletion(k) && kv.GetModRevision() != revisionOf(k) {
 			return fmt.Errorf("a record of revision %d is invalid", revisionOf(k))
 		}
 		return nil

@@ -162,7 +162,68 @@ func TestCheckFile_RefusesSmallBucketThatIsItsOwnChild(t *testing.T) {
 	_, after, _ := strings.Cut(string(data), name)
 	data[len(data)-len(after)+24] = 1 // the flags of its page
 	os.WriteFile(path, data, 0o600)
-	if _, err := CheckFile(path); !strings.Contains(fmt.Sprint(err), "small bucket") {
+	if _, err := CheckFile(path); !strings.Contains(fmt.Sprint(err), "is invalid") {
 		t.Error(err)
+	}
+}
+
+// An input is a list of changes to a database without a checksum: page, position and new byte.
+func FuzzCheckFile(f *testing.F) {
+	f.Add([]byte{4, 8, 1})
+	f.Add([]byte{5, 10, 0, 6, 20, 255})
+	var whole []byte
+	path := filepath.Join(f.TempDir(), "db")
+	f.Fuzz(func(t *testing.T, changes []byte) {
+		if whole == nil {
+			whole, _ = os.ReadFile(manyChanges(t))
+		}
+		data := slices.Clone(whole[:len(whole)-sha256.Size])
+		for ; len(changes) >= 3; changes = changes[3:] {
+			data[(int(changes[0])*4096+int(changes[1]))%len(data)] = changes[2]
+		}
+		os.WriteFile(path, data, 0o600)
+		if _, err := CheckFile(path); err != nil {
+			return
+		}
+		_, err := Inspect(path, 0)
+		if err == nil {
+			err = ChangeInPlace(path, path+".out", func(small string) error { return os.Rename(small, path+".out") })
+		}
+		if err == nil {
+			_, err = CheckFile(path + ".out")
+		}
+		if err != nil {
+			t.Error("the file was accepted, and cannot be restored: ", err)
+		}
+	})
+}
+
+// A refusal of an intact database would block a recovery.
+func TestCheckFile_AcceptsWhatBboltWrites(t *testing.T) {
+	for seed := range uint64(6) {
+		random, path := rand.New(rand.NewPCG(seed, 0)), filepath.Join(t.TempDir(), "db")
+		for round := range 30 {
+			db, err := bolt.Open(path, 0o600, &bolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: seed%2 == 0})
+			if err != nil {
+				t.Fatal(err)
+			}
+			db.Update(func(tx *bolt.Tx) error {
+				tx.CreateBucketIfNotExists(keyBucket)
+				b, _ := tx.CreateBucketIfNotExists(leaseBucket)
+				from, step, deletes := random.IntN(3000), 1+random.IntN(2), random.IntN(2) == 0
+				for i := range random.IntN(3000) {
+					if key := fmt.Appendf(nil, "%0100d", (from+i*step)%3000); deletes {
+						b.Delete(key)
+					} else {
+						b.Put(key, make([]byte, 1<<random.IntN(13)))
+					}
+				}
+				return nil
+			})
+			db.Close()
+			if _, err := CheckFile(path); err != nil {
+				t.Fatalf("seed %d, round %d: %v", seed, round, err)
+			}
+		}
 	}
 }

@@ -181,6 +181,9 @@ func readRecordOfLog(in io.Reader, longest uint64) ([]byte, error) {
 	}
 	record := make([]byte, length+padding)
 	_, err := io.ReadFull(in, record)
+	if errors.Is(err, io.EOF) { // the file ends right after the length
+		err = io.ErrUnexpectedEOF
+	}
 	return record[:length], err
 }
 

@@ -196,3 +196,19 @@ func TestInherit_PrefersShellToFile(t *testing.T) {
 		})
 	}
 }
+
+func FuzzEnvironment(f *testing.F) {
+	f.Add("\ufeff# a\\\nexport A=1\r\nB='x' \"y\\$\" z # c\nC=a\\\nb\nD=\"open")
+	f.Fuzz(func(t *testing.T, text string) {
+		file, err := parseEnvironment("file", text)
+		if err != nil {
+			return
+		}
+		for name, a := range file.set {
+			line := name + `="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(a.value) + `"`
+			if again, err := parseEnvironment("file", line); err != nil || again.set[name].value != a.value {
+				t.Errorf("%q is read as %v, %v", line, again.set, err)
+			}
+		}
+	})
+}
