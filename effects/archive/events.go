@@ -69,8 +69,8 @@ type pending struct {
 	first, last int64
 	times       []Mark
 	leases      map[string]int64
-	tail        string
-	complete    int64 // as in head
+	tail        []byte // the events of the last revision; hashed only when needed, which saves a pass over all others
+	complete    int64  // as in head
 }
 
 // Events archives the events of the watch until the context ends. It is for callers that run [Writer.Snapshots] by themselves.
@@ -137,7 +137,10 @@ func (w *Writer) follow(ctx context.Context) error {
 	if err := w.resume(ctx); err != nil {
 		return w.giveUp(ctx, err)
 	}
-	from, tail := w.received()
+	from, tail := w.received(), w.head.tail
+	if w.pending != nil {
+		tail = checksum(w.pending.tail)
+	}
 	if tail == "" || w.proven == from {
 		tail = ""
 		from++ // else it receives the last revision again, to compare
@@ -159,7 +162,7 @@ func (w *Writer) follow(ctx context.Context) error {
 func (w *Writer) giveUp(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, ErrCompacted), errors.Is(err, errHole): // the pending events are good
-		w.broken, _ = w.received()
+		w.broken = w.received()
 		w.behind = true
 	case errors.Is(err, errSpool):
 		w.drop()
@@ -182,12 +185,12 @@ func (w *Writer) drop() {
 	}
 }
 
-// received returns the last revision that a watch has delivered, and the checksum of its events, if it is known.
-func (w *Writer) received() (revision int64, tail string) {
+// received returns the last revision that a watch has delivered.
+func (w *Writer) received() int64 {
 	if w.pending != nil {
-		return w.pending.last, w.pending.tail
+		return w.pending.last
 	}
-	return w.head.last, w.head.tail
+	return w.head.last
 }
 
 // complete returns a second in Unix time: what no watch has delivered was written after it began.
@@ -221,7 +224,7 @@ type session struct {
 }
 
 func (s *session) run(ctx context.Context) error {
-	if last, _ := s.received(); last >= s.began && s.compare == "" {
+	if last := s.received(); last >= s.began && s.compare == "" {
 		if err := s.caughtUp(ctx); err != nil {
 			return err
 		}
@@ -246,7 +249,7 @@ func (s *session) run(ctx context.Context) error {
 				return err
 			}
 			if s.compare != "" {
-				last, _ := s.received()
+				last := s.received()
 				return fmt.Errorf("%w: revision %d is missing", errOther, last)
 			}
 		}
@@ -278,7 +281,7 @@ func (s *session) next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event
 
 // stalled reports whether the cluster is ahead, and the watch has delivered nothing for long: its member may be cut off from the others.
 func (s *session) stalled() bool {
-	last, _ := s.received()
+	last := s.received()
 	recent := s.Clock.Now().Add(-stalledAfter)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -310,7 +313,7 @@ func (s *session) ask(ctx context.Context) error {
 
 // late reports whether the cluster had more than the watch has delivered some time ago.
 func (s *session) late(now time.Time) bool {
-	last, _ := s.received()
+	last := s.received()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ahead.Revision > max(last, s.began) && now.Sub(s.aheadAt) > prompt
@@ -348,7 +351,7 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 		if err != nil {
 			return err
 		}
-		last, _ := s.received()
+		last := s.received()
 		switch {
 		case s.compare != "" && revision == last:
 			if checksum(records) != s.compare {
@@ -398,7 +401,7 @@ func (w *Writer) keep(records []byte, mark Mark) error {
 		w.drop() // it may end anywhere
 		return fmt.Errorf("spool events: %w", err)
 	}
-	p.last, p.tail = mark.Revision, checksum(records)
+	p.last, p.tail = mark.Revision, records
 	if len(p.times) == 0 || p.times[len(p.times)-1].Second < mark.Second {
 		p.times = append(p.times, mark)
 	}
@@ -412,7 +415,7 @@ const mostMarks = 1_000_000
 // look asks for the TTLs of new leases, which events do not carry. It asks for those of all revisions at once: clients can create thousands of
 // leases a second, and one request after the other would take longer. What it has learned before an error is not asked again.
 func (s *session) look(ctx context.Context, list []*mvccpb.Event) error {
-	last, _ := s.received()
+	last := s.received()
 	news := list[:0:0]
 	for _, e := range list {
 		if e.GetKv().GetModRevision() > last {
@@ -447,7 +450,7 @@ func (w *Writer) flush(ctx context.Context) error {
 	}
 	h := &EventsHeader{
 		Format: Version, Cluster: clusterOf(w.folder), First: p.first, Last: p.last, Since: w.head.since,
-		Times: p.times, Leases: p.leases, Previous: w.head.sum, Tail: p.tail, Body: body,
+		Times: p.times, Leases: p.leases, Previous: w.head.sum, Tail: checksum(p.tail), Body: body,
 	}
 	if p.complete < h.complete() {
 		h.Complete = p.complete
@@ -473,7 +476,7 @@ func (w *Writer) flush(ctx context.Context) error {
 	w.retry.reset()
 	w.yields.reset()
 	w.sent = nil
-	w.head = head{last: p.last, since: w.head.since, sum: o.sum(), tail: p.tail, complete: h.complete()}
+	w.head = head{last: p.last, since: w.head.since, sum: o.sum(), tail: h.Tail, complete: h.complete()}
 	if w.head.last < w.began {
 		now = time.Time{} // still catching up
 	}
@@ -489,7 +492,7 @@ func (s *session) finish(ctx context.Context) error {
 	defer cancel()
 	state, err := s.Etcd.State(ctx)
 	for err == nil {
-		if last, _ := s.received(); last >= state.Revision {
+		if last := s.received(); last >= state.Revision {
 			break
 		}
 		var list []*mvccpb.Event

@@ -82,7 +82,7 @@ func (w *Writer) verify(ctx context.Context, r reading) (phase, error) {
 		}
 	}
 	w.observe(r.State, r.asked)
-	switch last, _ := w.received(); {
+	switch last := w.received(); {
 	case r.Final && r.Revision <= last:
 		w.publish(time.Time{})
 		return verifying, io.EOF
@@ -96,7 +96,7 @@ func (w *Writer) verify(ctx context.Context, r reading) (phase, error) {
 
 // recordGap is the phase gapping.
 func (w *Writer) recordGap(ctx context.Context, r reading) (phase, error) {
-	last, _ := w.received()
+	last := w.received()
 	if err := w.flushAll(ctx); err != nil {
 		return gapping, err
 	}
