@@ -350,6 +350,18 @@ picture: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record
 bench: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## measure the daemon beside bare etcd, and write the table of docs/performance.md
 	$(DEV) bench $(or $(ARGS),--write docs/performance.md)
 
+# ARGS=Day runs one of them.
+.PHONY: bench-size
+bench-size: build released s3 $(call server,3.7) $(ETCDUTL) ## measure the archive's commands with large data: docs/performance.md
+	go test $(TAGS) -run '^$$' -bench 'Size_$(ARGS)' -benchtime 1x -timeout 40m ./effects/archive
+
+FOR ?= 5m
+.PHONY: fuzz
+fuzz: ## run each fuzz test, FOR=5m; an input that fails is stored in testdata, as a test
+	grep -roE --include='*_test.go' '^func Fuzz\w+' $(CODE) | while IFS=': ' read -r file _ name; do \
+		go test $(TAGS) -run '^$$' -fuzz "^$$name$$" -fuzztime $(FOR) "./$${file%/*}"; \
+	done
+
 # A package with golden files has tests named Golden and a test flag -rewrite.
 # Only those packages are tested, because the others do not know the flag.
 .PHONY: golden

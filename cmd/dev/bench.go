@@ -38,6 +38,7 @@ var benchParts = []struct {
 	{"cluster", (*bench).measureCluster},
 	{"upgrade", (*bench).measureUpgrade},
 	{"archive", (*bench).measureArchive},
+	{"watcher", (*bench).measureWatcher},
 }
 
 // newBenchCommand measures what the daemon adds to what etcd itself needs.
@@ -50,7 +51,7 @@ func newBenchCommand() *cobra.Command {
 		Short: "measure the daemon beside bare etcd servers, and print a table",
 		Long: `Form, repair, upgrade and restore clusters of real etcd processes in an AWS on loopback,
 and print a table of what it took. Beside each cluster runs one that is compared with it.
-docs/performance.md explains the table. A round takes 6 minutes.`,
+docs/performance.md explains the table. A round takes 7 minutes.`,
 		Example: "  etcd-appliance-dev bench --rounds 1 --only upgrade",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

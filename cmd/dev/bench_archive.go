@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 )
 
@@ -66,4 +69,27 @@ func (b *bench) measureRestore(ctx context.Context, c *benchCluster) error {
 	}
 	b.add(c, fmt.Sprintf("restore of a cluster with %g GiB that lost all instances", gib), "s", time.Since(begun).Seconds())
 	return nil
+}
+
+// measureWatcher compares two clusters without an archive, of which one has a client that watches all
+// keys, as an archive does.
+func (b *bench) measureWatcher(ctx context.Context) error {
+	return b.pair(ctx, b.rig, b.rig, false, func(ctx context.Context, measured, baseline *benchCluster) error {
+		all, err := measured.settled(ctx)
+		if err != nil {
+			return err
+		}
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{all[benchSize-1].Etcd.URL}, Logger: zap.NewNop()})
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		events := client.Watch(ctx, "", clientv3.WithPrefix())
+		go func() {
+			for open := true; open; {
+				_, open = <-events
+			}
+		}()
+		return b.compareWrites(ctx, measured, baseline, ", with a watch of all keys")
+	})
 }

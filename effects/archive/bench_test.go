@@ -134,7 +134,7 @@ func archiveEvents(b *testing.B, store Store, first int64, n int, previous strin
 }
 
 func put(b *testing.B, store Store, name string, data []byte, header func(body string) any) string {
-	content, err := newBody(func() (File, error) { return TempFile(b.TempDir()) })
+	content, err := newBody(func() (File, error) { return TempFile("") })
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -151,4 +151,31 @@ func put(b *testing.B, store Store, name string, data []byte, header func(body s
 		b.Fatal(err)
 	}
 	return o.sum()
+}
+
+// AppendDay continues an archive with the objects of a day that has two writes a second.
+func AppendDay(b *testing.B, store Store, keys int64, size int) {
+	plan, err := NewPlan(b.Context(), store, Target{})
+	if err != nil {
+		b.Fatal(err)
+	}
+	end, err := headOf(b.Context(), store, plan.Folder, nil)
+	if err != nil {
+		b.Fatal(err)
+	}
+	random, now := rand.New(rand.NewPCG(1, 1)), time.Now().Unix()
+	for range 86400 / 5 {
+		h := EventsHeader{Format: Version, Cluster: plan.Folder, First: end.last + 1, Last: end.last + 10, Since: end.since, Previous: end.sum}
+		h.Times = []Mark{{Second: now, Revision: h.Last}}
+		var events []*mvccpb.Event
+		for i := h.First; i <= h.Last; i++ {
+			kv := &mvccpb.KeyValue{Key: []byte("/day/" + strconv.FormatInt(i%keys, 10)), Value: value(random, size), CreateRevision: 2, ModRevision: i, Version: 2}
+			events = append(events, &mvccpb.Event{Kv: kv})
+		}
+		data, err := encode(events)
+		if err != nil {
+			b.Fatal(err)
+		}
+		end.last, end.sum = h.Last, put(b, store, eventsName(plan.Folder, h.First), data, func(body string) any { h.Body = body; return &h })
+	}
 }

@@ -119,7 +119,7 @@ func startS3(t testing.TB) (*program, *s3.Client) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secretsecret")
 	t.Setenv("AWS_REGION", "us-east-1")
 	dir := t.TempDir()
-	server := start(t, dir+".log", nil, binary, "--access", "access", "--secret", "secretsecret", "--port", address, "posix", dir)
+	server := start(t, dir+".log", nil, binary, "--access", "access", "--secret", "secretsecret", "--port", address, "--keep-alive", "--quiet", "posix", dir)
 	settings, err := awsclient.Settings(t.Context())
 	if err != nil {
 		t.Fatal(err)
