@@ -48,7 +48,7 @@ func TestRevert_RevertsAllThatEtcdAccepts(t *testing.T) {
 	for n := range 130 {
 		list = append(list, archive.Difference{Key: fmt.Sprintf("k/%03d", n)})
 	}
-	for what, c := range map[string]struct {
+	for what, c := range map[string]*struct {
 		limited
 		left int
 		says string // the error, and what is printed
@@ -70,7 +70,7 @@ func TestRevert_RevertsAllThatEtcdAccepts(t *testing.T) {
 
 func TestRevert_CountsEachKindOfKey(t *testing.T) {
 	value := &mvccpb.KeyValue{Value: []byte("v")}
-	for _, c := range []struct {
+	for _, c := range []*struct {
 		reverter
 		writes, says string
 	}{
