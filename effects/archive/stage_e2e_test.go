@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/archiver"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdutl"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -47,18 +48,19 @@ func TestStage_CopiesRunningServer(t *testing.T) {
 			check(t, err)
 			put, err := client.Put(ctx, "leased", "value", clientv3.WithLease(lease.ID))
 			check(t, err)
+			var data archiver.Database
+			copyData := func() (err error) {
+				if data, err = d.Staging(start.Token).Kept(0); err == nil && data.Revision() != put.Header.GetRevision() {
+					err = errors.New("the last batch is not committed")
+				}
+				return err
+			}
 			stage := func() error {
-				data, err := d.Staging(start.Token).Kept(0)
-				if err != nil {
-					return err
-				}
+				until(t, "the server is at rest", copyData)
 				defer data.Close()
-				if data.Revision() != put.Header.GetRevision() {
-					return errors.New("the last batch is not committed")
-				}
 				return data.Place(ctx, 1000, start)
 			}
-			until(t, "the server is at rest", stage)
+			check(t, stage())
 
 			staged := filepath.Join(d.Dir.StagedDir(start.Token), "etcd")
 			if log, err := datadir.ReadLog(staged, 1); err != nil || len(log.Requests) > 0 {
