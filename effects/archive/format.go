@@ -306,11 +306,12 @@ func tooShort(err error) error {
 
 // content decompresses the body of an object, and compares its checksum at the end.
 type content struct {
-	raw    io.ReadCloser
-	failed error // of the download, which is no sign of damage
-	zstd   *zstd.Decoder
-	sum    hash.Hash
-	want   *string // in the header
+	raw      io.ReadCloser
+	failed   error // of the download, which is no sign of damage
+	zstd     *zstd.Decoder
+	borrowed bool
+	sum      hash.Hash
+	want     *string // in the header
 }
 
 // open returns the content of an object, after it has read the header, of which want is the checksum of the content.
@@ -347,14 +348,14 @@ func (c *content) explain(err error) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, err.Error()) // not wrapped: callers take io.EOF for the end
 }
 
-// decoders are idle. A day has 17,000 objects.
-var decoders sync.Pool
-
 func newDecoder(from io.Reader) (*zstd.Decoder, error) {
-	if idle, ok := decoders.Get().(*zstd.Decoder); ok {
-		return idle, idle.Reset(from)
-	}
 	return zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+}
+
+// borrow lets the content use a decoder until it is closed. A day has 17,000 objects.
+func (c *content) borrow(decoder *zstd.Decoder) error {
+	c.zstd, c.borrowed = decoder, true
+	return decoder.Reset(downloaded{c})
 }
 
 // Read implements [io.Reader]. It returns an error instead of [io.EOF] if the checksum differs.
@@ -380,10 +381,9 @@ func (c *content) Read(p []byte) (n int, err error) {
 
 // Close ends the download.
 func (c *content) Close() error {
-	if c.zstd != nil && c.zstd.Reset(nil) == nil {
-		decoders.Put(c.zstd)
+	if c.zstd != nil && !c.borrowed {
+		c.zstd.Close()
 	}
-	c.zstd = nil
 	return c.raw.Close()
 }
 

@@ -43,6 +43,11 @@ type request struct {
 // readObjects opens objects, several ahead, and passes them to each in order. It checks the chain of
 // adjacent objects, and leaves missing revisions to each.
 func readObjects(ctx context.Context, store Store, objects []Object, each func(*request) error) error {
+	decoder, err := newDecoder(nil)
+	if err != nil {
+		return err
+	}
+	defer decoder.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	requests := make(chan chan *request, ahead)
@@ -70,7 +75,9 @@ func readObjects(ctx context.Context, store Store, objects []Object, each func(*
 			r.err = fmt.Errorf("%w: it does not continue the object before it", ErrDamaged)
 		}
 		if failed == nil && r.err == nil {
-			r.err = each(r)
+			if r.err = r.content.borrow(decoder); r.err == nil {
+				r.err = each(r)
+			}
 		}
 		if r.content != nil {
 			r.content.Close()
