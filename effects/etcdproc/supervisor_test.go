@@ -455,9 +455,17 @@ func TestRemovedMember_PanicsOnStatusRequest(t *testing.T) {
 func TestTail_CopiesAndTruncatesLog(t *testing.T) {
 	var log safeBuffer
 	m := newMember(t, 1, func(o *Options) { o.Log = zerolog.New(&log) })
-	m.tail.max = 4 << 10
 	m.begin()
+	// etcd serves before it handles signals (etcdmain/etcd.go startEtcdOrProxyV2), and until then SIGTERM ends it without a word.
+	until(t, "etcd to handle signals", func() bool { return strings.Contains(log.String(), "notified init daemon") })
+	m.tail.mu.Lock()
+	m.tail.max = 4 << 10
+	m.tail.mu.Unlock()
 	path := filepath.Join(m.o.StateDir, "etcd.log")
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	must(t, err)
+	file.WriteString("only new output makes the tail look at the size\n")
+	must(t, file.Close())
 	until(t, "the log to be emptied", func() bool {
 		info, err := os.Stat(path)
 		return err == nil && info.Size() <= m.tail.max && strings.Contains(log.String(), "Initialize and start etcd server")
