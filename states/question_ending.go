@@ -104,9 +104,18 @@ func (t *turn) isReleased() bool {
 // terminationUnclear reports whether the operating system may have stopped the daemon because the
 // instance is being terminated. That is then the last moment to leave the cluster. The metadata
 // service runs on the instance, and answers at once or not at all.
-func (t *turn) terminationUnclear() bool {
+func (t *turn) terminationUnclear() bool { return t.mayBeTerminating() && t.Ending.hasTime(t.Now) }
+
+func (t *turn) mayBeTerminating() bool {
 	e := &t.Ending
-	return e.Terminating != Yes && (e.Asked.Before(e.Requested) || e.Announced == Yes) && e.hasTime(t.Now)
+	return e.Terminating != Yes && (e.Asked.Before(e.Requested) || e.Announced == Yes)
+}
+
+// hasTimeToArchive reports whether a stopping daemon still waits for its writer. If AWS has not said
+// whether the instance is being terminated, that wait has taken all the time, so the writer gets some more.
+func (t *turn) hasTimeToArchive() bool {
+	const more = 3 * time.Second
+	return t.Ending.hasTime(t.Now) || t.mayBeTerminating() && t.Ending.hasTime(t.Now.Add(-more))
 }
 
 // hasUnreviewedData reports whether data that was set aside is still to be compared or copied.

@@ -39,7 +39,7 @@ func (t *turn) leave() verdict {
 	if t.terminationUnclear() {
 		return verdict{why: "checking whether the instance is being terminated before stopping etcd"}
 	}
-	if t.Archive.Running && t.Ending.hasTime(t.Now) {
+	if t.Archive.Running && t.hasTimeToArchive() {
 		return verdict{why: "archiving the last changes before etcd stops", commands: []Command{StopArchive{}}}
 	}
 	why := "stopping etcd, keeping its membership"
