@@ -162,7 +162,7 @@ func TestCheckFile_RefusesSmallBucketThatIsItsOwnChild(t *testing.T) {
 	_, after, _ := strings.Cut(string(data), name)
 	data[len(data)-len(after)+24] = 1 // the flags of its page
 	os.WriteFile(path, data, 0o600)
-	if _, err := CheckFile(path); !strings.Contains(fmt.Sprint(err), "is invalid") {
+	if _, err := CheckFile(path); !strings.Contains(fmt.Sprint(err), "small bucket") {
 		t.Error(err)
 	}
 }

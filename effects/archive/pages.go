@@ -75,10 +75,7 @@ func (t *pageTree) check(id uint64, first []byte, isRoot bool) error {
 	}
 	count := uint64(native.Uint16(page[10:]))
 	if native.Uint16(page[8:]) != branchPage || count == 0 {
-		if !isValidLeaf(page, first, isRoot) {
-			return fmt.Errorf("page %d is invalid", id)
-		}
-		return nil
+		return checkLeaf(id, page, first, isRoot)
 	}
 	for i := range count {
 		e := page[pageHeader+i*elementSize:]
@@ -93,11 +90,11 @@ func (t *pageTree) check(id uint64, first []byte, isRoot bool) error {
 	return nil
 }
 
-// isValidLeaf checks a page of records. bbolt finds a page in its parent by its first key (node.go spill).
-func isValidLeaf(page, first []byte, isRoot bool) bool {
+// checkLeaf checks a page of records. bbolt finds a page in its parent by its first key (node.go spill).
+func checkLeaf(id uint64, page, first []byte, isRoot bool) error {
 	count := uint64(native.Uint16(page[10:]))
 	if native.Uint16(page[8:]) != leafPage || count == 0 && first != nil {
-		return false
+		return fmt.Errorf("page %d is invalid", id)
 	}
 	for i := range count {
 		e := page[pageHeader+i*elementSize:]
@@ -105,12 +102,12 @@ func isValidLeaf(page, first []byte, isRoot bool) bool {
 		key, value := slice(e, at, keySize), slice(e, at+keySize, uint64(native.Uint32(e[12:])))
 		switch isBucket := native.Uint32(e)&1 != 0; {
 		case isBucket != isRoot, i == 0 && first != nil && !bytes.Equal(key, first):
-			return false
-		case isBucket && native.Uint64(value) == 0 && !isValidLeaf(value[bucketHeader:], nil, false):
-			return false
+			return fmt.Errorf("page %d is invalid", id)
+		case isBucket && native.Uint64(value) == 0 && checkLeaf(id, value[bucketHeader:], nil, false) != nil:
+			return errors.New("the page of a small bucket is invalid")
 		}
 	}
-	return true
+	return nil
 }
 
 // checkFreelist checks that the free pages, which old servers list, are not in use: a restore would
