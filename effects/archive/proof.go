@@ -121,8 +121,8 @@ func digest(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 	}
 }
 
-// sameEvents compares the revisions with those of a cluster that is at a revision, and returns how many
-// are the same. It leaves out what the cluster has compacted.
+// sameEvents returns how many archived changes match the cluster, whose current revision is until.
+// It skips compacted revisions.
 func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
 	list := slices.DeleteFunc(slices.Clone(t.revisions), func(one trace) bool { return one.revision > until })
 	cheap := cheapToWatch(list, until)

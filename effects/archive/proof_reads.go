@@ -23,7 +23,7 @@ type keyReader interface {
 	KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error)
 }
 
-// cheapToWatch returns the last revisions that a cluster, which is at a revision, delivers at little cost.
+// cheapToWatch returns the suffix of list that is within these limits. now is the current revision.
 func cheapToWatch(list []trace, now int64) []trace {
 	memory := int64(0)
 	for i, one := range slices.Backward(list) {

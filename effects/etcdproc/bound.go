@@ -35,7 +35,7 @@ func Bound(cmd *exec.Cmd, started ...func()) (output string, err error) {
 	return out.String(), err
 }
 
-// WithLastLine adds to the error of a Go program what it has printed last, without a stack trace.
+// WithLastLine wraps err with the last line of a Go program's output, without its stack trace.
 func WithLastLine(err error, output string) error {
 	output, _, _ = strings.Cut(output, "\ngoroutine ") // the cause of a panic precedes its stack
 	output = strings.TrimSpace(output)

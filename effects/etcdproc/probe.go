@@ -61,8 +61,8 @@ func Probe(ctx context.Context, serverDir string, minor states.MinorVersion, dat
 	return fmt.Errorf("etcd %s does not open the data: %w", minor, WithLastLine(err, output))
 }
 
-// awaitVersion reports whether a server answers its peers before the context ends. It begins with
-// that when it has read its database and its log (server/embed/etcd.go StartEtcd).
+// awaitVersion reports whether a server answers on its peer socket before the context ends. etcd serves
+// peers only after it has read its database and WAL (server/embed/etcd.go StartEtcd).
 func awaitVersion(ctx context.Context, socket string) bool {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
