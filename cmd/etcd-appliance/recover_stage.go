@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"time"
@@ -43,6 +44,11 @@ func (r *recovery) begin(ctx context.Context, p *proposal) (begun bool, err erro
 
 // stage prepares the data for a claim, as a daemon does that recovers by itself.
 func (r *recovery) stage(ctx context.Context, next *states.ClaimRecord) error {
+	if daemon, silent := askDaemon(ctx, &r.config); silent == nil { // its status can be turned off
+		if err := checkPeerURL(&r.config, &daemon); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(operator.CheckEtcdutl(ctx, r.config.EtcdDir), r.dir.ClearStage(r.claim.Record.Token)); err != nil {
 		return err
 	}
@@ -50,13 +56,19 @@ func (r *recovery) stage(ctx context.Context, next *states.ClaimRecord) error {
 	defer done()
 	progress("copy and check the data", 0, 0)
 	ports := archiver.Ports{
-		Config:  archive.Config{Store: connect.LateArchive(r.config.Archive), Clock: archive.SystemClock{}, Log: zerolog.Nop()},
+		Config:  archive.Config{Store: connect.LateArchive(r.config.Archive), Clock: archive.SystemClock{}, Log: warningsTo(r.out)},
 		Staging: connect.Databases(&r.config, r.dir).Staging, Servers: r.config.Servers, Archived: r.config.Archive != "",
 	}
 	return archiver.Stage(ctx, ports, states.RestoreData{
 		Clusters: []uint64{r.old}, Kept: true, Of: r.name, Replaced: next.Replaced,
 		Minor: r.dir.Inspect().Minor, Name: r.here, Address: next.Members[0].Address, Token: next.Token,
 	}, progress)
+}
+
+// warningsTo returns a log that prints damage in the archive above the plan.
+func warningsTo(out io.Writer) zerolog.Logger {
+	show := func(_ *zerolog.Event, _ zerolog.Level, text string) { fmt.Fprintln(out, "\nwarning:", text) }
+	return zerolog.New(io.Discard).Level(zerolog.WarnLevel).Hook(zerolog.HookFunc(show))
 }
 
 // confirm prints the plan, prompts, and checks that the plan still holds.

@@ -47,6 +47,7 @@ func TestRecover_NeedsNothingAfterTheSwitch(t *testing.T) {
 	for setting, want := range map[string]string{
 		"ETCD_APPLIANCE_ETCD_DIR=" + linkedServers(t, "3.7/etcd"):                "etcdutl",
 		"ETCD_APPLIANCE_ETCD_DIR=" + linkedServers(t, "3.6/etcd", "bin/etcdutl"): "needs etcd 3.7",
+		"ETCD_APPLIANCE_PEER_PORT=12380":                                         "the daemon has the peer URL",
 		"ETCD_APPLIANCE_ARCHIVE=s3://deleted/releaseetcd":                        "NoSuchBucket",
 	} {
 		cmd := c.on(left, "recover", "--yes")

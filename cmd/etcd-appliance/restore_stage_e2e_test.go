@@ -107,6 +107,7 @@ func TestRestore_NeedsNothingAfterTheSwitch(t *testing.T) {
 		{"s3://backups/nothing", "", "there is no snapshot"},
 		{file, "ETCD_APPLIANCE_ETCD_ARG=--quota-backend-bytes=10000", "would refuse writes"},
 		{file, "ETCD_APPLIANCE_ETCD_DIR=" + t.TempDir(), "etcdutl"},
+		{file, "ETCD_APPLIANCE_PEER_PORT=12380", "the daemon has the peer URL"},
 		{revision, "ETCD_APPLIANCE_ARCHIVE=s3://deleted/releaseetcd", "NoSuchBucket"},
 	} {
 		cmd := c.on(here, "restore", "--cluster", "--yes", fault[0])

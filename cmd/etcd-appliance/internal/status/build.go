@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdutl"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -18,6 +19,9 @@ func (b *Board) Status(s *Snapshot) Status {
 		State: s.Decision.To, Since: s.Entered.UTC(), Why: s.Decision.Why, Reports: some(s.Decision.Reports), Busy: []string{},
 		Member: s.own(), Disk: s.disk(), Database: s.database(), Archived: f.Archive.Configured, Archive: s.archive(), Verification: s.verification(), Etcd: s.etcd(), Members: s.members(), Upgrade: s.upgrade(), Group: s.group(), DNS: b.dns(s),
 		Certificates: b.certified(), Decisions: some(s.Decisions),
+	}
+	if f.Self.Address != "" {
+		status.PeerURL = etcdutl.Databases{PeerPort: b.Rules.PeerPort, PeerTLS: b.Rules.PeerTLS}.PeerURL(f.Self.Address)
 	}
 	status.Ready, status.NotReady = s.Ready(b.Now())
 	for _, c := range s.Busy {

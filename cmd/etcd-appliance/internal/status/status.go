@@ -19,7 +19,8 @@ type Status struct {
 	Cluster  string       `json:"cluster"`  // name, the first label of its DNS names
 	Instance string       `json:"instance"` // ID of this instance
 	Address  string       `json:"address"`
-	Zone     string       `json:"zone,omitempty"` // availability zone
+	PeerURL  string       `json:"peerURL,omitempty"` // with which the daemon would start a new cluster
+	Zone     string       `json:"zone,omitempty"`    // availability zone
 	State    states.State `json:"state"`
 	Since    time.Time    `json:"since"` // when the daemon entered the state
 	Why      string       `json:"why"`   // the reason for it
