@@ -32,10 +32,20 @@ func (t *turn) staysElsewhere(key string) bool {
 }
 
 // archivesLast reports whether the instance must wait until the last changes are archived. It does
-// so for 5 minutes, or for 5 seconds after the daemon was asked to stop.
+// so for 5 minutes, for 15 if new instances need them, or for 5 seconds after the daemon was asked to stop.
 func (t *turn) archivesLast() bool {
-	return t.hasUnarchivedWrites() && t.Ending.hasTime(t.Now) && t.Now.Sub(later(t.Process.Exited, t.Group.Hook.Since)) < leaveTimeout
+	if !t.hasUnarchivedWrites() || !t.Ending.hasTime(t.Now) {
+		return false
+	}
+	limit := leaveTimeout
+	if t.isDataNeeded() && t.origin() != ended { // else the data is set aside, and copied as a whole
+		limit *= 3
+	}
+	return t.Now.Sub(later(t.Process.Exited, t.Group.Hook.Since)) < limit
 }
+
+// isDataNeeded reports whether a cluster is wanted, and none serves.
+func (t *turn) isDataNeeded() bool { return t.Cluster.Known == No && t.Group.Desired > 0 }
 
 // hasUnarchivedWrites reports whether the archive may lack what the stopped server of this instance
 // has, and the cluster may end with its group. A write is acknowledged by a member that has applied
@@ -144,8 +154,7 @@ func (t *turn) mustSetAside() bool {
 // hasTimeToSave reports whether a terminating instance may still wait for a step that was possible
 // since a moment. There is no limit while a cluster is wanted and none serves: it may need the data.
 func (t *turn) hasTimeToSave(since time.Time) bool {
-	needed := t.Cluster.Known == No && t.Group.Desired > 0
-	return t.Ending.Terminating == Yes && t.Ending.Shutdown != Yes && (needed || t.Now.Sub(later(t.entered, since)) < leaveTimeout)
+	return t.Ending.Terminating == Yes && t.Ending.Shutdown != Yes && (t.isDataNeeded() || t.Now.Sub(later(t.entered, since)) < leaveTimeout)
 }
 
 // hasLeft reports whether the record says that the member on this disk has left its cluster. Its

@@ -40,7 +40,10 @@ func (t *turn) leave() verdict {
 		return verdict{why: "checking whether the instance is being terminated before stopping etcd"}
 	}
 	if t.Archive.Running && t.hasTimeToArchive() {
-		return verdict{why: "archiving the last changes before etcd stops", commands: []Command{StopArchive{}}}
+		return verdict{
+			why: "archiving the last changes before etcd stops", commands: []Command{StopArchive{}},
+			needs: Needs{Cluster: fast, Wide: true}, // others can leave meanwhile, and a stopped server lists no members
+		}
 	}
 	why := "stopping etcd, keeping its membership"
 	if t.Ending.Terminating == Yes {
