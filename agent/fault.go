@@ -58,6 +58,9 @@ func keepEtcd(o *states.Observation) states.Decision {
 	case !stop && p.Running == states.No && own && !o.Now.Before(p.Exited.Add(restartPause(p.Exits))):
 		d.Commands = []states.Command{states.StartEtcd{Minor: disk.Minor, Name: o.Self.ID, Address: o.Self.Address, State: states.ClusterRestart}}
 	}
+	if o.Shedding {
+		d.Commands = append(d.Commands, states.AdmitClients{})
+	}
 	return d
 }
 

@@ -18,6 +18,9 @@ func Run(o world.Options) result.Result {
 	w, faults, checks := newWorld(p, o)
 	r := &w.Result
 	w.Launch()
+	if o.Launched != nil {
+		o.Launched(w)
+	}
 	if len(p.Script) > 0 {
 		r.Converged, r.Excused = scenario.Play(w)
 	} else {

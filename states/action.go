@@ -14,6 +14,8 @@ type verdict struct {
 	hopeless time.Time // see memory
 	ending   time.Time // see memory
 	lost     time.Time // see memory
+	stranded time.Time // see memory
+	resolved time.Time // see memory
 	alone    time.Time // see memory
 	forked   time.Time // see memory
 	dropped  time.Time // see memory

@@ -67,6 +67,13 @@ type StartEtcd struct {
 // StopEtcd stops the server (SIGTERM, and SIGKILL after the grace period). It does nothing if none is running.
 type StopEtcd struct{ Why string }
 
+// ShedClients resets the connections of clients, and new ones until [AdmitClients] or until the
+// server or the daemon exits. It does nothing while they are shed.
+type ShedClients struct{}
+
+// AdmitClients ends [ShedClients].
+type AdmitClients struct{}
+
 // SetAsideData renames the data directory. It deletes nothing, and refuses while a server is running.
 type SetAsideData struct {
 	Why string
@@ -257,6 +264,7 @@ type RevokePeers struct{ Addresses []string }
 func Commands() []Command {
 	return []Command{
 		StartEtcd{}, StopEtcd{}, SetAsideData{}, ReviewData{}, NoteEarlierData{}, RecordJoined{}, UseKey{}, StartArchive{}, StopArchive{}, FinishArchive{}, VerifyArchive{}, RestoreData{},
+		ShedClients{}, AdmitClients{},
 		HoldJoinLock{}, ReleaseJoinLock{}, AddMember{}, UpdateMember{}, PromoteMember{}, RemoveMember{}, MoveLeader{}, HoldUpgradeLock{}, ReleaseUpgradeLock{}, HaltUpgrade{}, StopForUpgrade{}, AdvanceLog{}, Compact{}, Defragment{}, Disarm{}, CompareData{}, RecordHistory{},
 		CreateClaim{}, UpdateClaim{}, PublishDNS{},
 		HookHeartbeat{}, CompleteHook{}, ReplaceInstance{},
@@ -272,6 +280,8 @@ func (NoteEarlierData) Lane() Lane { return LaneProcess }
 func (RecordJoined) Lane() Lane    { return LaneProcess }
 func (UseKey) Lane() Lane          { return LaneProcess }
 func (StartArchive) Lane() Lane    { return LaneProcess }
+func (ShedClients) Lane() Lane     { return LaneProcess }
+func (AdmitClients) Lane() Lane    { return LaneProcess }
 func (StopArchive) Lane() Lane     { return LaneProcess }
 func (VerifyArchive) Lane() Lane   { return LaneProcess }
 func (FinishArchive) Lane() Lane   { return LaneProcess }
@@ -337,6 +347,8 @@ func (NoteEarlierData) String() string { return "look for data of earlier cluste
 func (RecordJoined) String() string    { return "record that this member is a voter" }
 func (c UseKey) String() string        { return "use the authority key " + c.Key }
 func (StartArchive) String() string    { return "start archiving the cluster" }
+func (ShedClients) String() string     { return "shed clients" }
+func (AdmitClients) String() string    { return "admit clients" }
 func (StopArchive) String() string     { return "stop archiving the cluster" }
 func (VerifyArchive) String() string   { return "verify the archive" }
 func (FinishArchive) String() string   { return "archive what the stopped etcd has written last" }

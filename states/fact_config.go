@@ -36,8 +36,9 @@ type Config struct {
 	// ReplaceUnhealthyAfter is how long a member may be unhealthy on a running instance before the leader asks the
 	// group to replace the instance. Zero disables the replacement.
 	ReplaceUnhealthyAfter time.Duration
-	// TTL is the TTL of every DNS record. A leaving member is withdrawn from DNS first, and serves for one more TTL.
-	TTL time.Duration
+	// TTL is the TTL of every DNS record, and Propagation how long Route53 may respond with records that
+	// were changed. A leaving member is withdrawn from DNS first, and serves for both.
+	TTL, Propagation time.Duration
 	// UpgradeSoak is how long an upgraded member must be healthy before the next one is upgraded.
 	UpgradeSoak time.Duration
 	// DefragmentFrom is how many bytes of its database must be free for a server to defragment it at its start, if an

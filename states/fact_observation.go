@@ -24,6 +24,8 @@ type Observation struct {
 	Aside        Aside          // the data directories that no server runs on any more
 	Process      Process        // the etcd process of this instance
 	Cluster      Cluster        // the running cluster, as etcd reports it
+	Service      Service        // which members serve clients
+	Shedding     bool           // the clients of the local server are being shed
 	Speeds       []Speed        // of the member of this instance, and on the leader of all that are healthy
 	Join         Join           // this instance's attempt to join
 	DNS          DNS            // what is published in the hosted zone

@@ -42,6 +42,7 @@ const (
 	InstanceWarned      Code = "instance_warned"
 	JoinBlocked         Code = "join_blocked"
 	JoinSlow            Code = "join_slow"
+	MemberIsolated      Code = "member_isolated"
 	MemberUnhealthy     Code = "member_unhealthy"
 	MemberUnknown       Code = "member_unknown"
 	QuorumLost          Code = "quorum_lost"
@@ -87,7 +88,7 @@ func Codes() []Code {
 	return []Code{
 		ArchiveBehind, ArchiveDamaged, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
 		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, HookFailing, HookMissing, InstanceWarned,
-		JoinBlocked, JoinSlow, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
+		JoinBlocked, JoinSlow, MemberIsolated, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
 		RestartBlocked, RestoreFailed, SecurityGroupFailing, SettingsRefused, TagInvalid, TerminationUnsafe, AllLost, TwoClusters, UpgradeBlocked, UpgradeFailed, UpgradeLockHeld, UpgradeSlow,
 		WaitingForFiles, WarmPoolReuse, ZoneFailing,
 	}

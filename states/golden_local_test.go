@@ -1,6 +1,7 @@
 package states
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -230,4 +231,32 @@ func (d *goldenCase) earlier(rest string) error {
 func (d *goldenCase) unpublish(kind string) error {
 	d.o.DNS.Records = slices.DeleteFunc(d.o.DNS.Records, func(r Record) bool { return r.Type == kind })
 	return nil
+}
+
+func (d *goldenCase) probes(rest string) error {
+	head, list := elements(rest)
+	s := Service{At: d.o.Now, Here: head[0] == "serves", Leaderless: head[0] == "leaderless"}
+	for _, words := range list {
+		_, address, _ := parseInstance(words[0])
+		s.Others = append(s.Others, Probe{address, map[string]Fact{"serves": Yes, "fails": No}[words[len(words)-1]]})
+	}
+	if !s.Here {
+		s.Stuck = cmp.Or(d.o.Service.Stuck, s.At)
+	}
+	if !s.Here && !s.Elsewhere() {
+		s.Unserved = cmp.Or(d.o.Service.Unserved, s.At)
+	}
+	d.o.Service = s
+	return nil
+}
+
+func (d *goldenCase) shedding(rest string) error {
+	d.o.Shedding = rest == "yes"
+	return nil
+}
+
+func (d *goldenCase) propagation(rest string) (err error) {
+	d.config.Propagation, err = time.ParseDuration(rest)
+	d.machine.config = d.config
+	return err
 }

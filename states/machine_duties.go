@@ -17,6 +17,7 @@ var (
 // the state.
 var duties = []duty{
 	{do: (*turn).updatePeerURL},
+	{do: (*turn).shedClients},
 	{do: (*turn).handleHook},
 	{(*turn).watchForks, []State{Discovering, Joining, Running, Upgrading, LeadingHousekeeping, Leaving}},
 	{(*turn).replaceUnhealthy, []State{LeadingHousekeeping, Leaving}},

@@ -38,6 +38,10 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case StartArchive:
 		leads := s == LeadingHousekeeping || s == Leaving && o.Process.Running == Yes && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
 		return unless(o.Archive.Configured && !o.Archive.Running && leads, "not the leader, or it is running")
+	case ShedClients:
+		return unless(o.Process.Running == Yes && !o.Service.Here && (o.Service.Leaderless || o.Service.Elsewhere()), "it may only be under load")
+	case AdmitClients:
+		return unless(o.Shedding, "no clients are shed")
 	case StopArchive:
 		return unless(o.Archive.Running && s != LeadingHousekeeping, "the leader archives")
 	case Compact:

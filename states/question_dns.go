@@ -34,6 +34,15 @@ func (t *turn) published(address string) bool {
 	return a != nil && slices.Contains(a.Values, address)
 }
 
+// dnsLifetime returns how long clients can get an address after its withdrawal. A daemon with
+// another setting may have published it.
+func (t *turn) dnsLifetime() time.Duration {
+	if a := t.record(t.recordName(), "A"); a != nil {
+		return t.Propagation + max(t.TTL, min(time.Duration(a.TTL)*time.Second, time.Minute))
+	}
+	return t.Propagation + t.TTL
+}
+
 // recordName returns the name that clients resolve. Names below it need not belong to the cluster.
 func (t *turn) recordName() string { return t.Name + "." + t.DNS.Zone }
 

@@ -107,6 +107,10 @@ func (r *generator) observation(now time.Time) Observation {
 	} else if r.n(4) == 3 {
 		r.rekey(&o)
 	}
+	if o.Process.Running == Yes && r.yes() {
+		o.Service = Service{At: now, Stuck: r.ago(now), Leaderless: r.yes(), Others: []Probe{{addressOf("i-b"), r.fact()}}}
+		o.Shedding = r.n(4) == 3
+	}
 	return o
 }
 

@@ -21,7 +21,7 @@ func (t *turn) keepArchive(v *verdict) {
 			v.report(ArchiveBehind, fmt.Sprintf("the archive is %s behind: %s", behind.Round(time.Minute), cmp.Or(a.Error, "it is still writing")))
 		}
 	case a.Running && t.drains() && !a.Started.Before(t.Process.Exited):
-	case a.Running && t.State != Leaving:
+	case a.Running && (t.State != Leaving || t.followsWhileLeaving(v)):
 		v.commands = append(v.commands, StopArchive{})
 	}
 }
@@ -31,6 +31,12 @@ func (t *turn) keepArchive(v *verdict) {
 func (t *turn) leadsWhileLeaving(v *verdict) bool {
 	runs := t.Process.Running == Yes && !t.Process.Stopping
 	return t.State == Leaving && t.Ending.Shutdown != Yes && runs && t.Local().leads() && !slices.ContainsFunc(v.commands, isStop)
+}
+
+// followsWhileLeaving reports whether a leaving member has handed over the leadership. The new
+// leader's writer would yield to this one, and then rest for up to a minute after it has ended.
+func (t *turn) followsWhileLeaving(v *verdict) bool {
+	return t.Local().hasLeader() && !t.Local().leads() && !slices.ContainsFunc(v.commands, isStop)
 }
 
 func isStop(c Command) bool {

@@ -190,8 +190,9 @@ func (t *turn) moveLeadership(v verdict, next *Member) verdict {
 // withdrawFromDNS removes a leaving member from DNS, and keeps it serving until the cached answers of clients have
 // expired. It does so only if a lifecycle hook provides the time, and not for long if Route53 rejects the change.
 func (t *turn) withdrawFromDNS(v *verdict) bool {
-	leavingFor := t.Now.Sub(t.entered)
-	if t.Group.Hook.Holds != Terminating || !t.DNS.Configured || t.Ending.Shutdown == Yes || leavingFor >= t.TTL+time.Minute {
+	lifetime := t.dnsLifetime()
+	late := t.Now.Sub(t.entered) >= lifetime+time.Minute
+	if t.Group.Hook.Holds != Terminating || !t.DNS.Configured || t.Ending.Shutdown == Yes || late {
 		return false
 	}
 	v.needs.Zone = medium
@@ -202,9 +203,9 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 	case !t.claimIsOurs():
 		return false
 	case t.published(t.Self.Address):
-		v.why = "instance is being terminated: withdrawing its address from DNS"
+		v.why, v.resolved = "instance is being terminated: withdrawing its address from DNS", t.Now.Add(lifetime)
 		return t.updateDNS(v)
 	}
-	v.why = fmt.Sprintf("instance is being terminated: serving until DNS answers of the last %s have expired", t.TTL)
-	return leavingFor < t.TTL
+	v.why = fmt.Sprintf("instance is being terminated: serving until DNS answers of the last %s have expired", lifetime)
+	return t.Now.Before(later(t.resolved, t.entered.Add(lifetime)))
 }

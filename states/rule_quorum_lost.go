@@ -135,6 +135,9 @@ func (t *turn) quorumLossText() string {
 	case t.Disk.State != DiskMember || !votes:
 		return "quorum lost: no member answers"
 	}
+	if t.Served() != No && !t.Service.At.IsZero() { // its data may be far behind
+		return "this instance reaches no quorum, but the other members may have one: do not terminate an instance; check them from another machine"
+	}
 	if t.quorumTerminated() {
 		return "quorum lost for good, too many members are terminated: " + who + ", do not terminate it; run etcd-appliance recover"
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/internal/shed"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
@@ -40,6 +41,7 @@ func New(config Config) *Etcd {
 		config.Change = 5 * time.Second
 	}
 	transport := &http.Transport{ // no proxy: instances of one group reach each other directly
+		DialContext:         shed.Dialer().DialContext,
 		MaxIdleConnsPerHost: 2,
 		IdleConnTimeout:     30 * time.Second,
 	}

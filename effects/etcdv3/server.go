@@ -22,6 +22,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
+	"github.com/etcd-appliance/etcd-appliance/effects/internal/shed"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -116,8 +117,7 @@ func (s *server) trust() states.Trust {
 
 // dial remembers why a connection failed: gRPC reports the reason only as text.
 func (s *server) dial(ctx context.Context, address string) (net.Conn, error) {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", address)
+	conn, err := shed.Dial(ctx, address)
 	s.dialled.Store(&err)
 	return conn, err
 }

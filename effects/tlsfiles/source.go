@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"sync"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/internal/shed"
 )
 
 // Source returns the TLS configuration for connections to servers, or the reason why there is none yet. A nil Source means no TLS.
@@ -44,7 +46,7 @@ func (s Source) Dial(ctx context.Context, network, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	d := tls.Dialer{Config: config}
+	d := tls.Dialer{NetDialer: shed.Dialer(), Config: config}
 	return d.DialContext(ctx, network, address)
 }
 

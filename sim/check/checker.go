@@ -35,6 +35,7 @@ type Checker struct {
 
 	failedChanges map[*route53.ChangeResourceRecordSetsInput]*etcdfake.Cluster // which history served when each was sent
 
+	clientsSeen  time.Duration
 	destructions int // of the fake etcd, when the copies were last listed
 	copyBuffer   []dataCopy
 
@@ -72,6 +73,7 @@ type daemon struct {
 	added   uint64        // the member that etcd has confirmed to it, until it starts a server
 	reached time.Duration // when its own server last answered a request for its status
 
+	shedding  shedding
 	sinceExit func() time.Duration // how long ago its server ended, by the clock of its instance
 }
 
@@ -125,6 +127,7 @@ func (c *Checker) Started(p *world.Daemon, o *effects.Options) {
 // Event asks the checks after an event. The fake etcd has a revision, so that most events cost nothing.
 func (c *Checker) Event() {
 	c.lookAtArchive()
+	c.lookAtClients()
 	revision := c.world.Etcd.Revision()
 	if revision == c.revision {
 		return

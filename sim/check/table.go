@@ -19,6 +19,7 @@ type Check struct {
 
 	Archived func(*Object) error  // after each request to create an object of the archive
 	Second   func(*Checker) error // each second, if the cluster is archived
+	Clients  func(*Checker) error // each second
 }
 
 // checks are all invariants: S is safety of the cluster, C is what a command must not do, L is what must happen in time, A is the archive. The
@@ -55,6 +56,7 @@ var checks = []Check{
 	{ID: "L4", Quiet: startsServers, Says: "a member's server that has exited is started again within a minute"},
 	{ID: "L5", Quiet: finishesUpgrade, Before: haltsForCause, Says: "an upgrade takes three minutes for each member at most, or is halted because the new server failed three times in a row"},
 	{ID: "L7", End: leavesLossAlone, Says: "after a majority of the data is lost for good, daemons change nothing, form no new cluster, and report it"},
+	{ID: "L8", Clients: (*Checker).shedsOnlyStranded, Says: "a voter without a leader sheds its clients within a minute if it reaches the other voters and they serve; no member sheds them for 30 s while it serves, or for five minutes while none does"},
 	{ID: "A1", Archived: archivesExactly, Says: "the archive contains exactly what the cluster has committed: each revision once, and without gaps but those that begin with a compacted revision"},
 	{ID: "A2", Archived: overwritesNothing, Says: "no object of the archive is ever overwritten"},
 	{ID: "A3", Second: (*Checker).archivesInTime, End: archivedAtLast, Says: "everything older than 90 s can be restored, or than six minutes after a gap"},
@@ -102,6 +104,7 @@ func (c *Check) when() string {
 		{c.Quiet != nil, "each second after the last fault"},
 		{c.End != nil, "at the end"},
 		{c.Archived != nil, "after each request to create an object of the archive"},
+		{c.Clients != nil, "each second"},
 		{c.Second != nil, "each second, if the cluster is archived"},
 	} {
 		if moment.used {

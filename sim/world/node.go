@@ -185,6 +185,9 @@ func (n *Node) Terminate() {
 	})
 }
 
+// Serves reports whether the server responds to quorum reads.
+func (n *Node) Serves() bool { return n.On && n.Etcd.Serves() }
+
 // Configured is the minor in the configuration of this instance.
 func (n *Node) Configured() states.MinorVersion {
 	if n.RolledBack {

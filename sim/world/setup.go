@@ -105,6 +105,9 @@ func (w *World) writeForever() {
 }
 
 func (w *World) write(n *Node) {
+	if n.Daemon.Sheds {
+		return
+	}
 	if previous, err := w.Etcd.Exchange(n.Address, w.Ledger.Next().Value()); err == nil {
 		w.Ledger.Acknowledge(w.Etcd.ClusterAt(n.Address), ledger.Parse(previous))
 	}

@@ -42,7 +42,8 @@ type Options struct {
 	Trace io.Writer           // gets the trace as text; nil: no trace
 	Watch func(*result.Entry) // gets each entry of the trace; nil: no trace
 
-	Planted func(*World, plan.Fault) // a bug that a test plants: called after every fault
+	Launched func(*World)             // called before the first event, for a test that watches the run; may be nil
+	Planted  func(*World, plan.Fault) // a bug that a test plants: called after every fault
 }
 
 // World is one run.

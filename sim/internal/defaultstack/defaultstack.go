@@ -23,3 +23,6 @@ const MinHealthyPercentage = 100
 
 // MaxHealthyPercentage returns the share of the desired capacity that permits one more instance.
 func MaxHealthyPercentage(desired int) int { return 100 + (100+desired-1)/desired }
+
+// TTL is the TTL of the DNS records.
+const TTL = 10 * time.Second

@@ -1,0 +1,118 @@
+// Package shed resets the client connections of another process of the same user. It needs no
+// capability and no cooperation, so the process may be frozen: docs/decisions/0018-shed-clients.md.
+package shed
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// shedder holds the sockets that take new connections away from a server.
+type shedder struct {
+	pid, pidfd int
+	port       int
+	own        netip.Addr
+	diverted   map[string]*os.File // by the name of the server's listener
+}
+
+// Start resets the connections to a port of a process, and all new ones until stop is called or this
+// process ends. It spares connections from the address own, and from a [Dialer].
+func Start(pid, port int, own netip.Addr) (stop func(), err error) {
+	if !own.Is4() {
+		return nil, fmt.Errorf("%s is no IPv4 address", own)
+	}
+	s := &shedder{pid: pid, port: port, own: own, diverted: map[string]*os.File{}}
+	if s.pidfd, err = unix.PidfdOpen(pid, 0); err != nil {
+		return nil, os.NewSyscallError("pidfd_open", err)
+	}
+	if err := s.sweep(); err != nil {
+		s.close()
+		return nil, err
+	}
+	var sweeping sync.WaitGroup
+	stopped := make(chan struct{})
+	sweeping.Go(func() {
+		for {
+			select {
+			case <-stopped:
+				return
+			case <-time.After(time.Second):
+				_ = s.sweep() // for connections that the server had not accepted yet; it may have exited
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		sweeping.Wait()
+		s.close()
+	}, nil
+}
+
+func (s *shedder) close() {
+	for _, listener := range s.diverted { // in any order: all are closed
+		_ = listener.Close()
+	}
+	_ = unix.Close(s.pidfd)
+}
+
+// sweep diverts new connections first, because clients reconnect immediately.
+func (s *shedder) sweep() error {
+	err := s.eachSocket(func(name string, fd int) error {
+		if s.diverted[name] != nil || !listens(fd) {
+			return nil
+		}
+		listener, err := divert(fd, s.own)
+		if err == nil {
+			s.diverted[name] = listener
+			go refuse(listener)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return s.eachSocket(func(_ string, fd int) error {
+		if peer, err := unix.Getpeername(fd); err == nil && addressOf(peer).Addr() != s.own && !isMarked(fd) {
+			reset(fd)
+		}
+		return nil
+	})
+}
+
+// eachSocket calls f with a duplicate of each socket that the process has on the port.
+func (s *shedder) eachSocket(f func(name string, fd int) error) error {
+	dir := fmt.Sprintf("/proc/%d/fd/", s.pid)
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		name, _ := os.Readlink(dir + entry.Name())
+		number, err := strconv.Atoi(entry.Name())
+		if err != nil || !strings.HasPrefix(name, "socket:") {
+			continue
+		}
+		fd, err := unix.PidfdGetfd(s.pidfd, number, 0)
+		if errors.Is(err, unix.EBADF) { // closed in the meantime
+			continue
+		}
+		if err != nil {
+			return os.NewSyscallError("pidfd_getfd", err)
+		}
+		if local, _ := unix.Getsockname(fd); int(addressOf(local).Port()) == s.port {
+			err = f(name, fd)
+		}
+		if err := errors.Join(err, unix.Close(fd)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/world"
+)
+
+// shedding counts for how many seconds in a row something has been so for the clients of a member.
+type shedding struct {
+	needless int // they are shed, and it serves
+	futile   int // they are shed, and no member serves
+	stranded int // they are not shed, it has no leader, and another member serves
+}
+
+// count returns one more, or 0 if the condition has ended.
+func count(seconds int, holds bool) int {
+	if holds {
+		return seconds + 1
+	}
+	return 0
+}
+
+// lookAtClients asks the checks of clients once a second.
+func (c *Checker) lookAtClients() {
+	if c.world.Now-c.clientsSeen >= time.Second {
+		c.clientsSeen = c.world.Now
+		ask(c, c, func(k *Check) func(*Checker) error { return k.Clients })
+	}
+}
+
+// shedsOnlyStranded is L8. Seconds in which a daemon does not run do not count.
+func (c *Checker) shedsOnlyStranded() error {
+	served := slices.ContainsFunc(c.world.Nodes, (*world.Node).Serves)
+	for _, n := range c.world.Nodes {
+		if n.Daemon.Agent == nil || n.Daemon.Paused {
+			continue
+		}
+		s, sheds := &c.daemons[n.Daemon].shedding, n.Daemon.Sheds
+		s.needless = count(s.needless, sheds && n.Serves())
+		s.futile = count(s.futile, sheds && !served)
+		s.stranded = count(s.stranded, !sheds && served && n.Etcd.IsLeaderless() && c.reachesService(n))
+		switch {
+		case s.needless > 30:
+			return fmt.Errorf("%s has shed its clients for 30 s, although it serves", n)
+		case s.futile > 300:
+			return fmt.Errorf("%s has shed its clients for five minutes, although no member serves", n)
+		case s.stranded > 60:
+			return fmt.Errorf("%s has kept its clients for a minute without a leader, although another member serves", n)
+		}
+	}
+	return nil
+}
+
+// reachesService reports whether an instance is a voter of a cluster whose other voters serve, and can be reached.
+func (c *Checker) reachesService(n *world.Node) bool {
+	cluster := c.world.Served()
+	return voterOf(n, cluster) != nil && cluster.HasQuorum() && !slices.ContainsFunc(c.world.Nodes, func(other *world.Node) bool {
+		return other != n && voterOf(other, cluster) != nil && (!other.Serves() || !n.Etcd.Reaches(other.Etcd))
+	})
+}

@@ -1,0 +1,21 @@
+package etcdfake
+
+// Serves reports whether a client that reaches the node gets a response to a quorum read.
+func (n *Node) Serves() bool { return n.responds() && n.proc.serves() == nil }
+
+// IsLeaderless reports whether the server responds to clients, and knows no leader.
+func (n *Node) IsLeaderless() bool { return n.responds() && n.proc.lead == 0 }
+
+func (n *Node) responds() bool {
+	if n.proc == nil {
+		return false
+	}
+	_, err := n.world.route(n.Address, n.Address, ClientPort)
+	return err == nil
+}
+
+// Reaches reports whether the network and the certificates let a daemon query another node's server.
+func (n *Node) Reaches(other *Node) bool {
+	cut := n.world.isCut(n.Address, other.Address, ClientPort) || n.world.isCut(other.Address, n.Address, ClientPort)
+	return !cut && other.proc != nil && n.proc != nil && understand(n.proc, other.proc)
+}

@@ -1,0 +1,51 @@
+package states
+
+import "slices"
+
+// Served reports whether any member serves clients. It is Unknown if the members that this instance
+// cannot reach may be a quorum: a partition and their failure look the same from here.
+func (o *Observation) Served() Fact {
+	s := &o.Service
+	switch {
+	case s.Here, s.Elsewhere(), s.Unserved.IsZero() && o.Local().Serves():
+		return Yes
+	case s.Unserved.IsZero():
+		return Unknown
+	}
+	listed := o.Cluster.Listed()
+	claimed := make([]Member, len(o.Claim.Record.Members)) // the member list can be outdated
+	for i, m := range o.Claim.Record.Members {
+		claimed[i] = Member{Name: m.ID, Address: m.Address}
+	}
+	if len(listed)+len(claimed) == 0 || o.mayServe(listed) || o.mayServe(claimed) {
+		return Unknown
+	}
+	return No
+}
+
+// mayServe reports whether the voters that are not known to be out of service are a quorum.
+func (o *Observation) mayServe(members []Member) bool {
+	return votersIn(members).IsQuorum(func(v Voter) bool {
+		m := &members[slices.IndexFunc(members, func(m Member) bool { return m.Key() == v.Instance })]
+		return m.Address != o.Self.Address && !o.Group.IsDown(m) && !slices.Contains(o.Service.Others, Probe{m.Address, No})
+	})
+}
+
+// HasFormed reports whether a cluster of this name is known to have served, so that clients may wait for it.
+func (o *Observation) HasFormed() bool {
+	if r := &o.Claim.Record; o.Disk.Joined || r.State == ClaimFormed || len(r.Replaced) > 0 || r.restores() {
+		return true
+	}
+	return anyStarted(o.Cluster.Listed()) || slices.ContainsFunc(o.Peers, func(p Peer) bool { return p.Served })
+}
+
+// Restorer returns the instance that restores the cluster, until this one is a voter of the
+// restored cluster and no approval is pending. It is empty if there is none.
+func (o *Observation) Restorer() string {
+	r := &o.Claim.Record
+	joined := o.Disk.Joined && !r.replaces(o.Disk.Cluster)
+	if len(r.Members) == 0 || !r.Restore.Review && (!r.restores() || joined) || o.Group.Terminated(r.Members[0].ID) == Yes {
+		return ""
+	}
+	return r.Members[0].ID
+}

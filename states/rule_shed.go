@@ -1,0 +1,51 @@
+package states
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	// shedLeaderlessAfter leaves a member time to hear of a leader that the others have just elected.
+	shedLeaderlessAfter = 2 * time.Second
+	// shedStuckAfter is how long a server may do nothing at all. Under load it still applies entries.
+	shedStuckAfter = 10 * time.Second
+)
+
+// shedClients sends the clients of a member that cannot serve to the others. gRPC keeps a connection
+// for as long as it is open, however many requests fail on it.
+func (t *turn) shedClients(v *verdict) {
+	s, patience := &t.Service, shedStuckAfter
+	if s.Leaderless {
+		patience = shedLeaderlessAfter
+	}
+	if t.strandsClients() {
+		v.stranded = cmp.Or(t.stranded, s.At)
+	}
+	if !s.Unserved.IsZero() && t.Disk.Joined && t.Now.Sub(s.Unserved) < reportAfter && t.Served() == Unknown {
+		atMost(&v.needs.Group, slow) // whether the silent members are terminated
+	}
+	shed := !v.stranded.IsZero() && (t.Shedding || s.At.Sub(v.stranded) >= patience)
+	if shed {
+		v.report(MemberIsolated, "this member cannot serve, while others may: resetting the connections of its clients")
+	}
+	switch {
+	case shed && !t.Shedding:
+		v.commands = append(v.commands, ShedClients{})
+	case !shed && t.Shedding:
+		v.commands = append(v.commands, AdmitClients{})
+	}
+}
+
+// strandsClients reports whether the clients of this member wait, and may be better off elsewhere. If
+// the others are silent, that is assumed only until a leader among them would have taken it out of DNS.
+func (t *turn) strandsClients() bool {
+	s, p := &t.Service, &t.Process
+	if s.Stuck.IsZero() || p.Running != Yes || p.Stopping || !t.Disk.Joined {
+		return false
+	}
+	if !s.Leaderless { // a server that is starting has no clients
+		return s.Elsewhere() && (t.led.After(p.Started) || t.Now.Sub(p.Started) > startTimeout)
+	}
+	return s.Elsewhere() || t.Served() == Unknown && s.At.Sub(s.Stuck) < drainGrace+t.dnsLifetime()
+}
