@@ -83,15 +83,24 @@ const (
 
 // Serve serves the board at an address until ctx ends. If the address is not available, it logs an error and retries.
 func (b *Board) Serve(ctx context.Context, address string, log zerolog.Logger) {
-	serve(ctx, address, b.onlyOwnHost(b.Handler()), log, again)
+	serve(ctx, address, b.onlyOwnHost(b.Handler()), log, again, statusMessages)
 }
 
-func serve(ctx context.Context, address string, handler http.Handler, log zerolog.Logger, pause time.Duration) {
+// messages are what a server logs.
+type messages struct{ serving, failed string }
+
+var statusMessages = messages{
+	serving: "serving the status",
+	failed: "cannot serve the status: health, metrics and `etcd-appliance status` are not available on this instance; " +
+		"retrying. Free the address, or choose another one with --status-address",
+}
+
+func serve(ctx context.Context, address string, handler http.Handler, log zerolog.Logger, pause time.Duration, say messages) {
 	complained := false
 	for {
 		l, err := net.Listen("tcp", address)
 		if err == nil {
-			log.Info().Str("address", l.Addr().String()).Msg("serving the status")
+			log.Info().Str("address", l.Addr().String()).Msg(say.serving)
 			complained, err = false, serveOn(ctx, l, handler)
 		}
 		if ctx.Err() != nil {
@@ -99,8 +108,7 @@ func serve(ctx context.Context, address string, handler http.Handler, log zerolo
 		}
 		if !complained {
 			complained = true
-			log.Error().Err(err).Str("address", address).Msg("cannot serve the status: health, metrics and `etcd-appliance status` are not available on this instance; " +
-				"retrying. Free the address, or choose another one with --status-address")
+			log.Error().Err(err).Str("address", address).Msg(say.failed)
 		}
 		select {
 		case <-ctx.Done():

@@ -115,7 +115,7 @@ func TestServe_LogsAUsedAddressOnceAndRetries(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		serve(ctx, address, board().Handler(), zerolog.New(&log), 5*time.Millisecond)
+		serve(ctx, address, board().Handler(), zerolog.New(&log), 5*time.Millisecond, statusMessages)
 	}()
 	until(t, "it logs the error", func() bool { return strings.Contains(log.String(), "cannot serve") })
 	time.Sleep(50 * time.Millisecond) // several more attempts

@@ -30,6 +30,7 @@ type Status struct {
 	Reports  []states.Report `json:"reports"`            // conditions for the operator
 	Busy     []string        `json:"busy"`               // commands that are running
 
+	Clients      *Clients      `json:"clients"`
 	Member       Own           `json:"member"`
 	Disk         *Disk         `json:"disk,omitempty"`
 	Database     *Database     `json:"database,omitempty"`
@@ -110,6 +111,8 @@ type Member struct {
 	Alarm     string     `json:"alarm,omitempty"`
 	Speed     *Speed     `json:"speed,omitempty"`
 	Here      bool       `json:"here,omitempty"` // the member of this instance; only in a survey
+
+	read bool // it has responded to a quorum read of this survey
 }
 
 // Upgrade has the records about upgrades that the cluster stores.

@@ -190,6 +190,7 @@ func (m *Member) check(ctx context.Context, etcd effects.HealthAPI) (applied uin
 	if !errors.Is(h.Err, effects.ErrUser) && !errors.Is(h.Err, effects.ErrTLS) { // a server that refuses this client may serve others
 		m.Health.Is = cmp.Or(m.Health.Is, states.Is(h.Err == nil))
 	}
+	m.read = h.Err == nil && !h.Learner
 	if h.MemberID != 0 {
 		m.Version, m.Applied, m.Alarm = h.Version.String(), h.Applied, cmp.Or(effects.Alarm(h.Errors), m.Alarm)
 	}
@@ -215,6 +216,9 @@ func (v *Survey) judge() {
 		}
 		judgeCertificates(s, v.bad)
 		judgeSpace(s, v.bad)
+		if a := s.Archive; a != nil && a.Revision == 0 && a.Error != "" { // its report comes only after minutes
+			v.bad("the leader has archived nothing yet: %s", a.Error)
+		}
 	}
 	v.judgeAlarms()
 	v.judgeMembers()
@@ -224,11 +228,16 @@ func (v *Survey) judge() {
 	if d := v.dns(); d.Drift.Is == states.Yes {
 		v.bad("DNS is out of date: record sets to update: %d", len(d.Wrong))
 	}
+	if v.Verdict = v.verdict(); len(v.found) == 0 && v.clients().isDisturbed() {
+		v.add(problem{Report: states.Report{Text: v.Verdict.Cause}, listed: true})
+	}
 	v.Healthy = len(v.found) == 0
-	v.Verdict = v.verdict()
 }
 
 func (v *Survey) add(p problem) {
+	if p.Code == states.QuorumLost && v.clients().refutesLoss() {
+		return
+	}
 	v.found = append(v.found, p)
 	v.Problems = append(v.Problems, p.String())
 }
@@ -270,6 +279,10 @@ func (v *Survey) judgeMembers() {
 		return
 	}
 	for _, name := range outside {
+		if !states.IsInstanceID(name) {
+			v.bad("%s is a member outside the group, which wants %d instances: remove it with etcdctl member remove once no client uses it", name, g.Desired)
+			continue
+		}
 		v.bad("%s is a member, but not in service in the group, which wants %d instances: return it to the group, or terminate it while the others are healthy", name, g.Desired)
 	}
 	if len(outside) == 0 {

@@ -96,6 +96,7 @@ func (s servers) Keys(_ context.Context, urls []string, _ string) ([]effects.Etc
 // lostAfterLeading leaves i-b without a quorum after i-c was terminated. Before, i-b was the leader, and all members were healthy at its last check.
 func lostAfterLeading(o *states.Observation) {
 	o.Cluster.Known, o.Cluster.Lost, o.Cluster.Asked, o.Cluster.Local.Leader = states.No, noon, noon.Add(-time.Minute), 0
+	o.Service = states.Service{At: noon, Stuck: noon, Leaderless: true, Unserved: noon}
 	for i := range o.Cluster.Members {
 		o.Cluster.Members[i].Health, o.Cluster.Members[i].Applied = states.Yes, uint64(100+i)
 	}

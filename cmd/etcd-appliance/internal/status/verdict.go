@@ -33,7 +33,7 @@ const (
 
 // severe lists the reports of a cluster that clients cannot use, the most severe first.
 var severe = []states.Code{
-	states.AllLost, states.RestoreFailed, states.TwoClusters, states.QuorumLost, states.DatabaseCorrupt, states.DatabaseFull,
+	states.AllLost, states.RestoreFailed, states.TwoClusters, states.DatabaseCorrupt, states.DatabaseFull,
 }
 
 // unformed lists the reports that are as severe if there is no cluster. Otherwise only the instance that reports them has none.
@@ -59,27 +59,16 @@ func (p *problem) String() string {
 
 // verdict chooses what matters most. judge has listed the problems before.
 func (v *Survey) verdict() Verdict {
-	c, first, alarm := countOf(v.Members), v.firstReport(), v.alarm()
+	c, first := countOf(v.Members), v.firstReport()
 	if g, current := v.group(); current {
 		c.wanted = g.Desired
 	}
-	codes := severe
-	if c.voters == 0 {
-		codes = slices.Concat(severe, unformed)
+	if verdict, affected := v.availability(c.voters); affected {
+		return verdict
 	}
-	for _, code := range codes {
-		if i := slices.IndexFunc(v.found, func(p problem) bool { return p.Code == code }); i >= 0 {
-			return reported(Bad, v.found[i].Report)
-		}
-	}
-	member := c.voters > 0 || v.Here.State == states.Running // a daemon that was restarted without a quorum cannot read the member list
-	switch lost := v.Here.Members.Lost; {
-	case member && v.leaderless() && lost != nil && v.Here.At.Sub(*lost) < electing:
-		return Verdict{Grade: Warn, Title: "No leader", Cause: "Clients cannot write until the members have elected a leader. This takes a few seconds."}
-	case member && v.leaderless(), c.voters > 0 && c.unhealthy > c.voters-states.Quorum(c.voters):
-		return reported(Bad, states.Report{Code: states.QuorumLost, Text: "clients cannot write, because too few members answer: do not terminate an instance"})
-	case alarm.report != "":
-		return reported(Bad, states.Report{Code: alarm.report, Text: "clients cannot write: " + alarm.remedy})
+	switch {
+	case c.voters == 0 && first == nil && v.isSlowToStart():
+		return Verdict{Grade: Warn, Title: "No cluster yet", Cause: "This instance has found no member that serves clients. " + sentence(v.Here.Why)}
 	case c.voters == 0 && first == nil:
 		return Verdict{Grade: Busy, Title: beginning(v.Here.State), Cause: sentence(v.Here.Why)}
 	case c.voters > 0 && first == nil && c.healthy >= c.voters-1 && v.changing() != "":
@@ -99,6 +88,12 @@ func (v *Survey) verdict() Verdict {
 	default:
 		return Verdict{Grade: Good, Title: "Healthy", Cause: c.String()}
 	}
+}
+
+// isSlowToStart reports whether the daemon has found no service for longer than a bootstrap takes. A
+// cluster can have served and failed without a trace.
+func (v *Survey) isSlowToStart() bool {
+	return v.clients().Served.Is != states.Yes && v.Here.At.Sub(v.Here.Started) > 30*time.Second
 }
 
 // alarm returns the first alarm that a member has.
@@ -167,12 +162,6 @@ func (v *Survey) changing() string {
 		}
 	}
 	return ""
-}
-
-// leaderless reports whether no quorum answers any daemon.
-func (v *Survey) leaderless() bool {
-	lost := func(s *Status) bool { return s.Members.Known.Is == states.No }
-	return lost(&v.Here) && !slices.ContainsFunc(v.statuses(), func(s *Status) bool { return !lost(s) })
 }
 
 // count has the numbers of voters.

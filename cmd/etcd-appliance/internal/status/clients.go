@@ -1,0 +1,108 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Clients is what clients get from the cluster, as far as one instance can know.
+type Clients struct {
+	Served     Fact       `json:"served"`               // whether any member serves them
+	Unserved   *time.Time `json:"unserved,omitempty"`   // since when none was found, in a cluster that has formed
+	Leaderless *time.Time `json:"leaderless,omitempty"` // since when this voter has no leader
+	Shed       bool       `json:"shed"`                 // their connections to this member are reset
+	Restorer   string     `json:"restorer,omitempty"`   // the instance that restores the cluster
+	Review     bool       `json:"review,omitempty"`     // an operator must approve the restored data
+}
+
+func (s *Snapshot) clients() *Clients {
+	f := &s.Facts
+	c := &Clients{Served: Fact{f.Served()}, Unserved: known(f.Service.Unserved), Shed: f.Shedding, Restorer: f.Restorer()}
+	c.Review = c.Restorer != "" && f.Claim.Record.Restore.Review
+	if f.Disk.Joined && f.Service.Leaderless {
+		c.Leaderless = known(f.Service.Stuck)
+	}
+	return c
+}
+
+// clients combines what this instance knows with proof from elsewhere that a member serves.
+func (v *Survey) clients() Clients {
+	of := func(s *Status) Clients {
+		if s.Clients == nil { // the daemon of an earlier release
+			return Clients{Served: s.Members.Known, Unserved: s.Members.Lost}
+		}
+		return *s.Clients
+	}
+	c := of(&v.Here)
+	serves := func(s *Status) bool { return s != &v.Here && s.Ready && of(s).Served.Is == states.Yes }
+	if slices.ContainsFunc(v.statuses(), serves) || slices.ContainsFunc(v.Members, func(m Member) bool { return m.read }) {
+		c.Served.Is, c.Unserved = states.Yes, nil
+	}
+	return c
+}
+
+// refutesLoss reports whether a daemon's report of a lost quorum is wrong or outdated. Its advice
+// would then replace a good cluster.
+func (c Clients) refutesLoss() bool { return c.Served.Is == states.Yes || c.Restorer != "" }
+
+func (c Clients) isDisturbed() bool { return c.Unserved != nil || c.Shed || c.Review }
+
+// availability returns the verdict if clients cannot rely on the cluster, or on this member.
+func (v *Survey) availability(voters int) (verdict Verdict, affected bool) {
+	c, codes := v.clients(), severe
+	served := c.Served.Is == states.Yes
+	if voters == 0 && !served {
+		codes = slices.Concat(severe, unformed)
+	}
+	grave, isGrave := v.report(codes...)
+	_, lost := v.report(states.QuorumLost)
+	_, failed := v.report(states.RestoreFailed)
+	switch alarm := v.alarm(); {
+	case !served && c.Restorer != "" && !failed:
+		return Verdict{Grade: Bad, Title: "Restoring", Cause: "Clients cannot write until " + c.Restorer + " has restored the cluster."}, true
+	case isGrave:
+		return reported(Bad, grave), true
+	case lost, c.Unserved != nil:
+		return v.outage(&c), true
+	case alarm.report != "":
+		return reported(Bad, states.Report{Code: alarm.report, Text: "clients cannot write: " + alarm.remedy}), true
+	case c.Review:
+		return Verdict{
+			Grade: Warn, Title: "Approval pending",
+			Cause: "The restored cluster is not in DNS until you approve its data: run etcd-appliance restore --cluster on " + c.Restorer + ".",
+		}, true
+	case c.Shed, c.Leaderless != nil && v.Here.At.Sub(*c.Leaderless) >= electing:
+		return reported(Warn, states.Report{Code: states.MemberIsolated, Text: "the cluster serves clients, but the member of this instance cannot"}), true
+	}
+	return Verdict{}, false
+}
+
+// report returns the first report with one of the codes, in their order.
+func (v *Survey) report(codes ...states.Code) (states.Report, bool) {
+	for _, code := range codes {
+		if i := slices.IndexFunc(v.found, func(p problem) bool { return p.Code == code }); i >= 0 {
+			return v.found[i].Report, true
+		}
+	}
+	return states.Report{}, false
+}
+
+// outage returns the verdict while no member is known to serve.
+func (v *Survey) outage(c *Clients) Verdict {
+	report, isReported := v.report(states.QuorumLost)
+	switch {
+	case !isReported && v.Here.At.Sub(*c.Unserved) < electing:
+		return Verdict{Grade: Warn, Title: "No leader", Cause: "Clients cannot write until the members have elected a leader. This takes a few seconds."}
+	case c.Served.Is == states.Unknown:
+		return Verdict{
+			Grade: Bad, Title: "Cluster unreachable", Report: states.QuorumLost,
+			Cause: "This instance reaches no member that serves, and cannot know whether clients do. " +
+				"Check the other members from another machine, and do not terminate an instance.",
+		}
+	case isReported:
+		return reported(Bad, report)
+	}
+	return reported(Bad, states.Report{Code: states.QuorumLost, Text: "clients cannot write, because too few members answer: do not terminate an instance"})
+}
