@@ -58,8 +58,9 @@ type Config struct {
 	// ReplaceUnhealthyAfter is how long a member may be unhealthy while its instance runs, before the daemon asks the group to replace
 	// the instance. Default 0: never.
 	ReplaceUnhealthyAfter time.Duration
-	// DNSTTL is the TTL of every DNS record. A member that leaves is removed from DNS first, and serves for this time. Default 60 s.
-	DNSTTL time.Duration
+	// DNSTTL is the TTL of every DNS record, and DNSPropagation how long Route53 takes to apply a change. A
+	// member that leaves is removed from DNS first, and serves for both. Default 60 s each.
+	DNSTTL, DNSPropagation time.Duration
 	// UpgradeSoak is how long an upgraded member must stay healthy before the next one is upgraded. Default 30 s.
 	UpgradeSoak time.Duration
 	// LaunchingHook and TerminatingHook name the lifecycle hooks of the group that this daemon completes. Default
@@ -98,6 +99,8 @@ type Config struct {
 	// StatusAddress is where the daemon serves its health, status and metrics, as HOST:PORT. Empty: nowhere. Default
 	// 127.0.0.1:2381, because it shows details of the cluster without a password.
 	StatusAddress string
+	// HealthAddress is where it serves only the health check of a load balancer. Default empty: nowhere.
+	HealthAddress string
 	// LogFormat is json, console or auto. Default auto: console on a terminal, else json.
 	LogFormat string
 	// LogLevel is trace, debug, info, warn or error. Default info.
@@ -209,6 +212,9 @@ func (c *Config) validate() error {
 	if port, loopback := portOf(c.StatusAddress); !loopback && (port == c.ClientPort || port == c.PeerPort) {
 		return cli.WithHint(fmt.Errorf("%s: %d is a port of etcd", c.Source("status-address"), port), "give another port, such as 2381")
 	}
+	if err := c.checkHealthAddress(); err != nil {
+		return err
+	}
 	missing := c.FindServer()
 	if c.EtcdVersion.Known() {
 		if err := c.tlsFits(c.EtcdVersion); err != nil {
@@ -284,4 +290,13 @@ func listMinors(minors []states.MinorVersion) string {
 // RestoresFirst reports whether the first cluster of the group starts with the data in RestoreFrom.
 func (c *Config) RestoresFirst() bool {
 	return c.RestoreFrom != "" && c.RestoreFrom != states.RestoreNothing
+}
+
+func (c *Config) checkHealthAddress() error {
+	port, _ := portOf(c.HealthAddress)
+	status, _ := portOf(c.StatusAddress)
+	if c.HealthAddress != "" && slices.Contains([]int{c.ClientPort, c.PeerPort, c.TLS.CertificatePort, status}, port) {
+		return cli.WithHint(fmt.Errorf("%s: %d is already in use", c.Source("health-address"), port), "give another port, such as 2383")
+	}
+	return nil
 }

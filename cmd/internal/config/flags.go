@@ -102,6 +102,8 @@ func Flags(c *Config) *pflag.FlagSet {
 	AddSetting(fs, "recover-after", &c.RecoverAfter, "5m", ParseDuration).Hidden = true
 	AddSetting(fs, "replace-unhealthy-after", &c.ReplaceUnhealthyAfter, "0s", ParseWait).Hidden = true
 	AddSetting(fs, "dns-ttl", &c.DNSTTL, "60s", ParseDuration).Hidden = true
+	AddSetting(fs, "dns-propagation", &c.DNSPropagation, "60s", parseDelay).Hidden = true
+	AddSetting(fs, "health-address", &c.HealthAddress, "off", parseStatusAddress).Hidden = true
 	AddSetting(fs, "upgrade-soak", &c.UpgradeSoak, "30s", ParseDuration).Hidden = true
 	AddSetting(fs, "stop-grace", &c.StopGrace, "40s", ParseDuration).Hidden = true
 	passEnv := AddSetting(fs, "pass-etcd-env", &c.PassEtcdEnv, "false", parseBool)
@@ -172,6 +174,14 @@ func ParsePort(text string) (int, error) {
 		return 0, Refuse("is not a port", "give a whole number from 1 to 65535")
 	}
 	return n, nil
+}
+
+// parseDelay also accepts 0s.
+func parseDelay(text string) (time.Duration, error) {
+	if text == "0s" {
+		return 0, nil
+	}
+	return ParseDuration(text)
 }
 
 // parseStatusAddress returns an empty address for off. It rejects host names, because a listener uses only one of their addresses.

@@ -45,8 +45,10 @@ The daemon
   --replace-unhealthy-after DURATION  0s for never (default: 0s)
                             until an unhealthy member's instance is replaced
   --dns-ttl DURATION        TTL of the DNS records (default: 60s)
+  --dns-propagation DURATION  until Route53 applies a change (default: 60s)
                             a member that leaves is removed from DNS first, and
-                            serves for this time
+                            serves for this time and the TTL
+  --health-address ADDRESS  health check for a load balancer (default: off)
   --restore-from URL|none   archive that a new group starts from (default: halt
                             if its own archive has data from another zone)
   --archive-interval DURATION  maximum delay of the archive (default: 5s)

@@ -72,7 +72,7 @@ func runCases(t *testing.T, parameters map[string]string, cases ...testCase) {
 				c.restart(t)
 			})
 			test.run(t, c)
-			c.settles(t, 3*time.Minute) // a leaving member first serves for a TTL of a minute
+			c.settles(t, 3*time.Minute) // a leaving member first serves for 70 s
 			c.intact(t)
 		})
 	}

@@ -1,6 +1,9 @@
 package machine_test
 
 import (
+	"errors"
+	"net"
+	"syscall"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 
 var partitionCases = []testCase{
 	{"leader is isolated", cutsLeader},
+	{"follower sheds its clients", shedsClients},
 	{"one is isolated from AWS", cutsFromAWS},
 	{"unknown address connects", refusesStranger},
 }
@@ -20,6 +24,23 @@ func cutsLeader(t *testing.T, c *cluster) {
 	partition(t, m, machine.FromAll)
 	put(t, client, "during", "partition")
 	heal(t, m)
+}
+
+// shedsClients checks that the sandbox of the unit lets the daemon reset connections.
+func shedsClients(t *testing.T, c *cluster) {
+	m := c.follower(t)
+	partition(t, m, machine.FromPeers)
+	defer heal(t, m)
+	connection, err := net.Dial("tcp", m.Address+":2379")
+	if err == nil {
+		defer connection.Close()
+		connection.SetDeadline(time.Now().Add(30 * time.Second))
+		_, err = connection.Read([]byte{0})
+	}
+	if !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the connection is not reset: %v", err)
+	}
+	sh(t, m, "(etcd-appliance status || true) | grep member_isolated")
 }
 
 // cutsFromAWS checks that a member serves without the API and the metadata service.

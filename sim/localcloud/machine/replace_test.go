@@ -100,7 +100,7 @@ func refreshes(t *testing.T, c *cluster) {
 	if err := c.stack.Update(t.Context(), map[string]string{"EtcdVersion": "3.7"}); err != nil {
 		t.Fatal(err)
 	}
-	// Three boots, three leaves of a minute each, which need not overlap, and two soaks of 30 s.
+	// Three boots, three leaves of 70 s each, which need not overlap, and two soaks of 30 s.
 	c.until(t, 6*time.Minute, func(v *clusterview.View) error {
 		for _, i := range before {
 			if now, known := v.Instance(i.ID); known && now.Lifecycle != "" {

@@ -221,7 +221,7 @@ func (r *Rig) newLauncher() (*localcloud.ProcessLauncher, error) {
 		}
 		cmd := exec.Command(r.options.Daemon, args...)
 		// On EC2 these durations cover load and the caches of resolvers. A cloud on loopback has neither.
-		cmd.Env = append(plainEnvironment(), "ETCD_APPLIANCE_UPGRADE_SOAK=1s", "ETCD_APPLIANCE_DNS_TTL=1s")
+		cmd.Env = append(plainEnvironment(), "ETCD_APPLIANCE_UPGRADE_SOAK=1s", "ETCD_APPLIANCE_DNS_TTL=1s", "ETCD_APPLIANCE_DNS_PROPAGATION=0s")
 		return cmd
 	}
 	return l, nil

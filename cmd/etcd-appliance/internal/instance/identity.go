@@ -76,7 +76,7 @@ func (i *identity) who(ctx context.Context) (who authority.Instance, err error) 
 	if err != nil {
 		who.Incomplete = fmt.Errorf("the server certificate lacks the DNS name of the cluster: %w", err)
 	} else if name != "" {
-		who.Names = append(who.Names, name)
+		who.Names = append(who.Names, "lb."+name, name) // the first is for a load balancer
 	}
 	return who, nil
 }
@@ -97,9 +97,10 @@ func (i *identity) dnsName(ctx context.Context, cluster string) (string, error) 
 		return cluster + "." + zone, nil
 	}
 	if current, unreadable := authority.Read(i.config.TLS.Clients.Cert); unreadable == nil {
-		ofCluster := func(name string) bool { return strings.HasPrefix(name, cluster+".") }
-		if at := slices.IndexFunc(current.DNSNames, ofCluster); at >= 0 {
-			return current.DNSNames[at], nil
+		for _, name := range slices.Backward(current.DNSNames) {
+			if strings.HasPrefix(name, cluster+".") {
+				return name, nil
+			}
 		}
 	}
 	return "", err

@@ -68,6 +68,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	etcd, closeEtcd := newEtcd(options.Servers, c.TLS.LateClient())
 	defer closeEtcd()
 	options.Process, options.Disk, options.Etcd = process, renewedDir{dir, renewal}, etcd
+	options.Probe, options.ShedClients = etcd, process.ShedClients
 	options.Authority = &authority.Change{Keeper: keeper}
 	options.Metrics = etcdv2.New(etcdv2.Config{TLS: c.TLS.LateClient()}).Metrics
 	options.Spawn = spawner(ctx, inbox)
@@ -97,6 +98,9 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	renewal.whenReady(watching, func() { certificatesOf(&c.TLS).watch(watching, board, log) })
 	if c.StatusAddress != "" && !c.DryRun { // the address belongs to the daemon that runs next to a dry run
 		go board.Serve(watching, c.StatusAddress, log.With().Str("component", "status").Logger())
+	}
+	if c.HealthAddress != "" && !c.DryRun {
+		go board.ServeHealth(watching, c.HealthAddress, log.With().Str("component", "status").Logger())
 	}
 	if c.TLS.CertificatePort != 0 && c.HasAuthority() && !c.DryRun {
 		renewal.whenReady(watching, func() {
@@ -128,7 +132,8 @@ func rules(c *config.Config) states.Config {
 		recoverAfter = c.RecoverAfter
 	}
 	return states.Config{
-		ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress, TTL: c.DNSTTL,
+		ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress,
+		TTL: c.DNSTTL, Propagation: c.DNSPropagation,
 		ClientTLS: c.TLS.Clients.Cert != "", PeerTLS: c.TLS.Peers.Cert != "", Authority: c.HasAuthority(),
 		OnTotalLoss: c.OnTotalLoss, RecoverAfter: recoverAfter, ReplaceUnhealthyAfter: c.ReplaceUnhealthyAfter,
 		UpgradeSoak: c.UpgradeSoak, DefragmentFrom: etcdproc.DefragmentFrom(c.EtcdArgs, c.PassEtcdEnv),
@@ -177,7 +182,7 @@ func listen(ctx, asked context.Context, signals <-chan os.Signal, inbox chan<- f
 }
 
 func superviseEtcd(c config.Config, dir *datadir.Dir, log zerolog.Logger, wake func()) (*etcdproc.Supervisor, error) {
-	listens := map[string]string{"status-address": c.StatusAddress}
+	listens := map[string]string{"status-address": c.StatusAddress, "health-address": c.HealthAddress}
 	if c.TLS.CertificatePort != 0 {
 		listens["certificate-port"] = fmt.Sprintf("0.0.0.0:%d", c.TLS.CertificatePort)
 	}

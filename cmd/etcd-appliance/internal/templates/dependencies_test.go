@@ -10,7 +10,7 @@ import (
 )
 
 // CloudFormation deletes what the group does not depend on while it still terminates instances. Those archive the last
-// writes then, and need their permissions and each other. Only rules that let clients in may go earlier.
+// writes then, and need their permissions and each other. Only the rules and the load balancer that let clients in may go earlier.
 func TestStacks_DeleteWhatInstancesNeedAfterThem(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ text, group string }{"cloudformation": {CloudFormation(), "Group"}, "senza": {Senza(), "AppServer"}} {
@@ -24,7 +24,7 @@ func TestStacks_DeleteWhatInstancesNeedAfterThem(t *testing.T) {
 			}
 		}
 		for id, r := range resources {
-			forClients := r.Type == "AWS::EC2::SecurityGroupIngress" && id != "AmongMembers"
+			forClients := r.Type == "AWS::EC2::SecurityGroupIngress" && id != "AmongMembers" || r.Condition == "Balance"
 			if !slices.Contains(needed, id) && !strings.HasPrefix(r.DeletionPolicy, "Retain") && !forClients {
 				t.Errorf("%s: %s is deleted while instances are running", name, id)
 			}

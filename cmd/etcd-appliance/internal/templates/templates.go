@@ -41,6 +41,7 @@ type Values struct {
 	Operator     string // ARN of a role whose users may use it too; empty: none
 
 	CertificatePort string // where applications get certificates; empty: nowhere
+	HealthAddress   string // for a load balancer; empty: there is none
 
 	EtcdVersion     string
 	EtcdVersionPrev string
@@ -85,7 +86,7 @@ func CloudFormationOf(r Release) string {
 		ActiveRegions: "${ActiveRegions}", PeerSecurityGroup: "${PeerSecurityGroup}", SourceObject: "${SourceObjectArn}",
 		ReplaceUnhealthyAfter: "${ReplaceUnhealthyAfter}", ArchiveURL: "s3://${ArchiveBucket}/${StackVersion}",
 		AuthorityKey: "${AuthorityKey}", Role: "${Role.Arn}", Operator: "${OperatorRole}", CertificatePort: "${CertificatePort}",
-		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}",
+		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}", HealthAddress: "${HealthAddress}",
 	}
 	policy := v.policy(onlyIf)
 	v.RestoreFrom = "${RestoreFrom}"
@@ -264,6 +265,8 @@ func (v Values) environment() []string {
 		"ETCD_APPLIANCE_RESTORE_FROM=" + v.RestoreFrom,
 		"ETCD_APPLIANCE_AUTHORITY_KEY=" + v.AuthorityKey,
 		"ETCD_APPLIANCE_CERTIFICATE_PORT=" + v.CertificatePort,
+		"ETCD_APPLIANCE_HEALTH_ADDRESS=" + v.HealthAddress,
+		"ETCD_APPLIANCE_DNS_TTL=10s",
 		"ETCD_APPLIANCE_ETCD_VERSION=" + v.EtcdVersion,
 		"ETCD_APPLIANCE_ETCD_VERSION_PREV=" + v.EtcdVersionPrev,
 		"ETCD_APPLIANCE_ACTIVE_REGIONS=" + v.ActiveRegions,

@@ -9,6 +9,7 @@ func Terraform() map[string]string {
 		Partition: "${local.partition}", Region: "${local.region}", Account: "${local.account}", Role: "${aws_iam_role.instance.arn}",
 		EtcdVersion: "${var.etcd_version}", Source: "${var.release}", SHA256: "${var.release_sha256}", DataDevice: "/dev/sdf", AuthorityKey: "${local.authority_key}",
 		CertificatePort: `${var.role_certificates ? "2382" : ""}`,
+		HealthAddress:   `${var.load_balancer ? "0.0.0.0:2383" : ""}`,
 		Operator:        "${coalesce(var.operator_role, aws_iam_role.instance.arn)}", // if it is empty, only the instances
 	}
 	v.ActiveRegions = `${join(",", var.active_regions)}`
@@ -22,7 +23,7 @@ func Terraform() map[string]string {
 	files := map[string]string{"main.tf": render("terraform/main.tf", map[string]string{
 		"Policy": hcl(policy), "Replace": hcl(v.replace()), "Peers": hcl(v.peers()), "Archive": hcl(v.archive()), "KeyPolicy": hcl(KeyPolicy(v)),
 		"BucketPolicy": strings.ReplaceAll(hcl(render("bucket-policy.json", v.fields())), "${Bucket}", "${local.archive_bucket}"), "UserData": userData,
-		"Restore": hcl(v.restore()),
+		"Restore": hcl(v.restore()), "Balancer": render("terraform/balancer.tf", nil),
 	})}
 	for _, name := range []string{"variables.tf", "outputs.tf", "README.md"} {
 		files[name] = render("terraform/"+name, nil)

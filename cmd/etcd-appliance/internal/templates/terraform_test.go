@@ -131,6 +131,8 @@ func variablesOf(t *testing.T, parameters map[string]string) map[string]any {
 			clients = append(clients, value)
 		case "Tls":
 			variables["tls"] = value == "on"
+		case "LoadBalancer":
+			variables["load_balancer"] = value == "on"
 		case "RoleCertificates":
 			variables["role_certificates"] = value == "on"
 		case "ArchiveBucket":
@@ -153,7 +155,7 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 	for name, parameters := range map[string]map[string]string{
 		"zone, archive and key are created": {
 			"SourceObjectArn": "arn:aws:s3:::my-bucket/etcd-appliance.tar.gz", "ReplaceUnhealthyAfter": "15m", "OperatorRole": "arn:aws:iam::123456789012:role/operator", "RoleCertificates": "on",
-			"RestoreFrom": "s3://production/main",
+			"RestoreFrom": "s3://production/main", "LoadBalancer": "on",
 		},
 		"zone and archive exist, and the cluster spans regions": {
 			"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "my-backups", "ActiveRegions": "eu-central-1,eu-west-1", "InstanceCount": "5", "ClientCidr2": "10.1.0.0/16", "Tls": "off",
@@ -176,7 +178,9 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 
 			stack := startMoto(t)
 			stack.addNetwork(t, parameters)
-			for what, want := range stack.resources(t, stack.deploy(t, "etcd", CloudFormation(), parameters)) {
+			// moto makes every load balancer of a stack an Application Load Balancer, which has no TCP listeners.
+			template := strings.Replace(CloudFormation(), "!Ref Balancer\n      Protocol: TCP", "!Ref Balancer\n      Protocol: HTTP", 1)
+			for what, want := range stack.resources(t, stack.deploy(t, "etcd", template, parameters)) {
 				if got[what] != want {
 					t.Errorf("%s: Terraform creates\n%s\nand CloudFormation\n%s", what, got[what], want)
 				}
@@ -212,6 +216,12 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 		ids = append(ids, b.Name, "BUCKET")
 	}
 
+	var balancers []string
+	m.call(t, &balancers, "ec2", "describe-security-groups", "--query", "SecurityGroups[?starts_with(Description,`load balancer`)].GroupId")
+	for _, id := range balancers {
+		ids = append(ids, id, "BALANCER")
+	}
+
 	var policy struct{ Statement []any }
 	if err := json.Unmarshal([]byte(m.policy(t, roles.Roles[0].RoleName)), &policy); err != nil {
 		t.Fatal(err)
@@ -240,7 +250,10 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 	all["launch template"] = marshal(t, data)
 
 	for what, args := range map[string][]string{
-		"group":   {"autoscaling", "describe-auto-scaling-groups", "--query", "AutoScalingGroups[0].[AutoScalingGroupName,MinSize,MaxSize,DesiredCapacity,HealthCheckType,Tags]"},
+		"group":    {"autoscaling", "describe-auto-scaling-groups", "--query", "AutoScalingGroups[0].[AutoScalingGroupName,MinSize,MaxSize,DesiredCapacity,HealthCheckType,Tags,length(TargetGroupARNs)]"},
+		"balancer": {"elbv2", "describe-load-balancers", "--query", "LoadBalancers[].[Scheme,length(SecurityGroups)]"},
+		"targets": {"elbv2", "describe-target-groups", "--query", "TargetGroups[].[Protocol,Port,HealthCheckProtocol,HealthCheckPort," +
+			"HealthCheckIntervalSeconds,HealthCheckTimeoutSeconds,HealthyThresholdCount,UnhealthyThresholdCount]"},
 		"rules":   {"ec2", "describe-security-groups", "--group-ids", all["output securitygroupid"], "--query", "SecurityGroups[0].[sort_by(IpPermissions,&ToPort)[].[FromPort,ToPort,sort(IpRanges[].CidrIp),UserIdGroupPairs[].GroupId],IpPermissionsEgress]"},
 		"aliases": {"kms", "list-aliases", "--query", "Aliases[?starts_with(AliasName,`alias/etcd`)].AliasName"},
 	} {

@@ -9,7 +9,7 @@ Metadata:
       - Label: {default: Software and instances}
         Parameters: [Source, SourceSha256, SourceObjectArn, ImageId, InstanceType, VolumeSize, KmsKeyArn, ReplaceUnhealthyAfter]
       - Label: {default: Network}
-        Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, Tls, OperatorRole, RoleCertificates]
+        Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, Tls, OperatorRole, RoleCertificates, LoadBalancer]
       - Label: {default: Archive}
         Parameters: [ArchiveBucket, RestoreFrom]
       - Label: {default: Several regions}
@@ -120,6 +120,11 @@ Parameters:
     Default: "off"
     AllowedValues: ["off", "on"]
     Description: Set to on to let applications get certificates by their IAM role, on port 2382. It needs Tls
+  LoadBalancer:
+    Type: String
+    Default: "off"
+    AllowedValues: ["off", "on"]
+    Description: Set to on for an internal Network Load Balancer, for programs whose etcd client cannot be configured
   ArchiveBucket:
     Type: String
     Default: ""
@@ -149,6 +154,11 @@ Rules:
     Assertions:
       - Assert: !Equals [!Ref Tls, "off"]
         AssertDescription: This template cannot encrypt a cluster in several regions. Set Tls to off
+  OneBalancer:
+    RuleCondition: !Not [!Equals [!Ref ActiveRegions, ""]]
+    Assertions:
+      - Assert: !Equals [!Ref LoadBalancer, "off"]
+        AssertDescription: A load balancer covers only one region. Set LoadBalancer to off
   RestoreNeedsArchive:
     RuleCondition: !Equals [!Ref ArchiveBucket, none]
     Assertions:
@@ -185,6 +195,9 @@ Conditions:
   GiveCertificates: !Equals [!Ref RoleCertificates, "on"]
   GiveSecondCidr: !And [!Equals [!Ref RoleCertificates, "on"], !Not [!Equals [!Ref ClientCidr2, ""]]]
   GiveThirdCidr: !And [!Equals [!Ref RoleCertificates, "on"], !Not [!Equals [!Ref ClientCidr3, ""]]]
+  Balance: !Equals [!Ref LoadBalancer, "on"]
+  BalanceSecond: !And [!Equals [!Ref LoadBalancer, "on"], !Not [!Equals [!Ref ClientCidr2, ""]]]
+  BalanceThird: !And [!Equals [!Ref LoadBalancer, "on"], !Not [!Equals [!Ref ClientCidr3, ""]]]
   UseTls: !Equals [!Ref Tls, "on"]
 
 Resources:
@@ -258,6 +271,77 @@ Resources:
       ToPort: 2380
       Description: members
 
+  BalancerSecurityGroup:
+    Type: AWS::EC2::SecurityGroup
+    Condition: Balance
+    Properties:
+      GroupDescription: !Sub load balancer of the etcd cluster ${StackVersion}
+      VpcId: !Ref VpcId
+      SecurityGroupIngress:
+        - {IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr}
+  SecondBalanced:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: BalanceSecond
+    Properties: {GroupId: !GetAtt BalancerSecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr2}
+  ThirdBalanced:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: BalanceThird
+    Properties: {GroupId: !GetAtt BalancerSecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr3}
+  BalancedClients:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: Balance
+    Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, SourceSecurityGroupId: !GetAtt BalancerSecurityGroup.GroupId}
+  HealthChecks:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: Balance
+    Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, SourceSecurityGroupId: !GetAtt BalancerSecurityGroup.GroupId}
+  Balancer:
+    Type: AWS::ElasticLoadBalancingV2::LoadBalancer
+    Condition: Balance
+    Properties:
+      Type: network
+      Scheme: internal
+      Subnets: !Ref Subnets
+      SecurityGroups: [!GetAtt BalancerSecurityGroup.GroupId]
+      # A zone usually has only one member.
+      LoadBalancerAttributes: [{Key: load_balancing.cross_zone.enabled, Value: "true"}]
+  Targets:
+    Type: AWS::ElasticLoadBalancingV2::TargetGroup
+    Condition: Balance
+    Properties:
+      VpcId: !Ref VpcId
+      Protocol: TCP
+      Port: 2379
+      HealthCheckProtocol: HTTP
+      HealthCheckPort: "2383"
+      HealthCheckIntervalSeconds: 5
+      HealthCheckTimeoutSeconds: 3
+      HealthyThresholdCount: 2
+      UnhealthyThresholdCount: 2
+      TargetGroupAttributes:
+        - {Key: deregistration_delay.timeout_seconds, Value: "30"}
+        - {Key: deregistration_delay.connection_termination.enabled, Value: "true"}
+        # Otherwise an instance cannot reach itself through the load balancer.
+        - {Key: preserve_client_ip.enabled, Value: "false"}
+  Listener:
+    Type: AWS::ElasticLoadBalancingV2::Listener
+    Condition: Balance
+    Properties:
+      LoadBalancerArn: !Ref Balancer
+      Protocol: TCP
+      Port: 2379
+      DefaultActions: [{Type: forward, TargetGroupArn: !Ref Targets}]
+  # The certificates of the members cover this name.
+  BalancerName:
+    Type: AWS::Route53::RecordSet
+    Condition: Balance
+    Properties:
+      HostedZoneId: !If [MakeZone, !Ref Zone, !Ref HostedZoneId]
+      Name: !Sub lb.${StackVersion}.${HostedZone}.
+      Type: CNAME
+      TTL: "60"
+      ResourceRecords: [!GetAtt Balancer.DNSName]
+
   Role:
     Type: AWS::IAM::Role
     Properties:
@@ -329,6 +413,7 @@ Resources:
               - Zone: !If [MakeZone, !Ref Zone, !Ref HostedZoneId]
                 AuthorityKey: !If [UseTls, !Ref AuthorityAlias, ""]
                 CertificatePort: !If [GiveCertificates, "2382", ""]
+                HealthAddress: !If [Balance, "0.0.0.0:2383", ""]
                 PeerSecurityGroup: !If [SpansRegions, !GetAtt SecurityGroup.GroupId, ""]
                 Archive: !If [MakeBucket, !Sub "s3://${Bucket}/${StackVersion}", !If [HasArchive, !Sub "s3://${ArchiveBucket}/${StackVersion}", ""]]
 
@@ -357,6 +442,8 @@ Resources:
       MinSize: !Ref InstanceCount
       MaxSize: !FindInMap [OneMore, !Ref InstanceCount, Instances]
       DesiredCapacity: !Ref InstanceCount
+      TargetGroupARNs: !If [Balance, [!Ref Targets], !Ref "AWS::NoValue"]
+      # Never ELB: without a quorum, the group would terminate every member.
       HealthCheckType: EC2
       HealthCheckGracePeriod: 0
       # Launch before terminating, for every kind of replacement.
@@ -382,6 +469,9 @@ Outputs:
   Endpoint:
     Description: Client URL, which resolves to all members
     Value: !If [UseTls, !Sub "https://${StackVersion}.${HostedZone}:2379", !Sub "http://${StackVersion}.${HostedZone}:2379"]
+  LoadBalancerEndpoint:
+    Description: Client URL of the load balancer, or none
+    Value: !If [Balance, !If [UseTls, !Sub "https://lb.${StackVersion}.${HostedZone}:2379", !Sub "http://lb.${StackVersion}.${HostedZone}:2379"], none]
   DiscoverySrv:
     Description: Value for etcdctl --discovery-srv
     Value: !Sub ${StackVersion}.${HostedZone}

@@ -160,6 +160,7 @@ Resources:
                 ETCDVERSION: "{{Arguments.EtcdVersion}}"
                 ETCD_APPLIANCE_CLUSTER_NAME: "{{SenzaInfo.StackVersion}}"
                 ETCD_APPLIANCE_ARCHIVE: s3://${Bucket}/{{SenzaInfo.StackVersion}}
+                ETCD_APPLIANCE_DNS_TTL: 10s
                 ETCD_APPLIANCE_AUTHORITY_KEY: "${AuthorityKey}"
                 ETCD_APPLIANCE_CERTIFICATE_PORT: "${CertificatePort}"
             - AuthorityKey: {"Fn::If": [UseTls, {Ref: AuthorityAlias}, ""]}

@@ -303,7 +303,7 @@ resource "aws_autoscaling_group" "cluster" {
   min_size                  = var.instance_count
   max_size                  = var.instance_count + 1 # during a replacement
   desired_capacity          = var.instance_count
-  health_check_type         = "EC2"
+  health_check_type         = "EC2" # never ELB: without a quorum, it would terminate every member
   health_check_grace_period = 0
 
   # Do not wait for the instances: if they took too long, Terraform would mark the
@@ -365,3 +365,5 @@ resource "aws_autoscaling_group" "cluster" {
     ignore_changes = [tag] # etcd-appliance roll sets the tag etcd-version, which Terraform would delete
   }
 }
+
+<% Balancer %>

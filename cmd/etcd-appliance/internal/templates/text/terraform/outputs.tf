@@ -3,6 +3,11 @@ output "endpoint" {
   value       = "${var.tls ? "https" : "http"}://${var.cluster_name}.${var.hosted_zone}:2379"
 }
 
+output "load_balancer_endpoint" {
+  description = "Client URL of the load balancer, or none"
+  value       = var.load_balancer ? "${var.tls ? "https" : "http"}://lb.${var.cluster_name}.${var.hosted_zone}:2379" : "none"
+}
+
 output "discovery_srv" {
   description = "Value for etcdctl --discovery-srv"
   value       = "${var.cluster_name}.${var.hosted_zone}"

@@ -143,6 +143,13 @@ variable "tls" {
   description = "Encrypt the traffic of clients and members with certificates from a KMS key that the module creates. A cluster that was formed without TLS stays so until you run etcd-appliance secure"
 }
 
+variable "load_balancer" {
+  type        = bool
+  default     = false
+  nullable    = false
+  description = "Create an internal Network Load Balancer, for programs whose etcd client cannot be configured"
+}
+
 variable "role_certificates" {
   type        = bool
   default     = false
