@@ -88,6 +88,7 @@ func (c *Cluster) purge(now time.Time) {
 		if now.Before(l.expires) {
 			return false
 		}
+		c.index++ // etcd revokes a lease through its log, so a stopped member lacks this revision
 		c.record(l.expires, deletion(l.key))
 		return true
 	})
