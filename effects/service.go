@@ -22,7 +22,11 @@ func (e *Effects) refreshService() {
 		f.Service = states.Service{}
 		return
 	}
-	e.refresh(&e.service, time.Second)
+	every := time.Second
+	if f.Local().Serves() && !f.Service.Stuck.IsZero() { // it may just have recovered
+		every /= 10
+	}
+	e.refresh(&e.service, every)
 }
 
 // serviceQuery is one round of probes.
@@ -51,7 +55,8 @@ func (e *Effects) askService() task {
 	}
 }
 
-// otherVoters returns the voters that may still run. Only the claim shows an isolated member who has joined since.
+// otherVoters returns the voters that may still run. The member list of an isolated
+// server lacks later voters, which the claim has.
 func (e *Effects) otherVoters() (list []states.Member) {
 	f := &e.facts
 	add := func(m *states.Member) {
