@@ -213,6 +213,19 @@ machine-test: .cache/released/$(lastword $(RELEASED))/etcd-appliance .cache/mach
 	cp $< .cache/machines/previous
 	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -timeout $(if $(filter keep,$(MACHINES)),0,20m) $(TESTFLAGS) ./sim/localcloud/machine
 
+# Needs root, and the packages that .ci/run installs. The tests change the firewall and the resolver, so they
+# run in namespaces.
+.PHONY: client-test bench-clients
+client-test: $(call server,3.7) $(ETCDCTL) $(ETCDUTL) ## measure how long real clients wait when members fail
+	$(call say,clients)
+	mkdir -p .cache/clients && cp -r cmd/tools/clients/. .cache/clients
+	npm ci --prefix .cache/clients --no-audit --no-fund
+	$(GO_TEST) $(TAGS) -v -count=1 -timeout 30m -run TestClients $(TESTFLAGS) \
+		-exec 'env CLIENTS=1 unshare --net --mount --pid --fork --kill-child --mount-proc' ./cmd/etcd-appliance
+
+bench-clients: ## the same, also for a refresh and a total loss: the table of docs/neighbours.md
+	E2E=all $(MAKE) client-test
+
 ##### Test
 
 .PHONY: test
@@ -286,7 +299,7 @@ CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
 # The generated clients of the SDK would take half of the time to compile.
 RACE := $(TAGS) -race -gcflags='github.com/aws/aws-sdk-go-v2/service/...=-race=false -l -dwarf=false'
 # These repeat the goroutines of other tests with many inputs, and take as long as all the others.
-RACE_OMITS := TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData
+RACE_OMITS := TestSimulated_|TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData
 .PHONY: race
 race: $(call server,$(MINORS)) ## run the short tests of the concurrent packages under the race detector, and build a daemon with it
 	$(call say,race detector)

@@ -169,6 +169,9 @@ export ETCDCTL_CACERT=%[5]s/ca.pem ETCDCTL_CERT=%[5]s/%[1]s.pem ETCDCTL_KEY=%[5]
 # The API server of Kubernetes:
 #   --etcd-servers=https://%[3]s:%[4]d --etcd-cafile=%[5]s/ca.pem
 #   --etcd-certfile=%[5]s/%[1]s.pem --etcd-keyfile=%[5]s/%[1]s.key
+
+# Your own programs need keepalive, or they hang for 15 minutes when an instance dies.
+# Examples for Go, Python and Node: docs/clients.md
 `, f.name(), operator.UTC(certificate.NotAfter), address, c.ClientPort, cli.Quote(dir))
 	return nil
 }

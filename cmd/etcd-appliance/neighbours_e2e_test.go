@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -46,7 +47,6 @@ func newNeighbour(ctx context.Context, t *testing.T, section string, programs ..
 	r, view := rigtest.Start(ctx, t, rig.Options{
 		EtcdDir: servers, EtcdVersion: "3.6", Authority: true, Archive: true, Args: []string{"--archive-interval=1s", "--renew-certificates=2s"},
 	}, 3)
-	n := &neighbour{archivedCluster: &archivedCluster{Rig: r, t: t, ctx: ctx}, dir: t.TempDir()}
 	server, port, err := net.SplitHostPort(r.Cloud.DNS())
 	if err != nil || port != "53" {
 		t.Fatalf("the name server of the cloud is at %s, not at port 53: %v", r.Cloud.DNS(), err)
@@ -54,30 +54,48 @@ func newNeighbour(ctx context.Context, t *testing.T, section string, programs ..
 	if section != "Patroni" { // the page says why
 		turnAuthenticationOn(ctx, t, view.InService()[0].Etcd.URL, r.Options().TLS)
 	}
+	n := besideCluster(ctx, t, r, server)
+	n.follow(section)
+	return n
+}
+
+// besideCluster returns a machine with a name server, on which etcdctl is connected as root.
+func besideCluster(ctx context.Context, t *testing.T, r *rig.Rig, server string) *neighbour {
+	t.Helper()
+	n := &neighbour{archivedCluster: &archivedCluster{Rig: r, t: t, ctx: ctx}, dir: t.TempDir()}
 	tools := filepath.Join(n.dir, "tools")
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(n.dir, "resolv.conf"), []byte("nameserver "+server+"\n"), 0o644),
 		os.Mkdir(tools, 0o755),
 		os.Symlink(rigtest.Daemon(t), filepath.Join(tools, "etcd-appliance")),
-		os.Symlink(filepath.Join(servers, "bin", "etcdctl"), filepath.Join(tools, "etcdctl")),
+		os.Symlink(filepath.Join(rigtest.Etcd(t), "bin", "etcdctl"), filepath.Join(tools, "etcdctl")),
 		os.Chmod(filepath.Dir(n.dir), 0o755), // PostgreSQL does not run as root
 	); err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "neighbours.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	page := strings.NewReplacer("/etc/", n.dir+"/", "alias/etcd-releaseetcd", rig.AuthorityKey).Replace(string(text))
-	n.blocks = blocksBelow(page, section)
 	n.run("mkdir root; etcd-appliance cert --user root --dir root --authority-key " + rig.AuthorityKey + " --cluster-name releaseetcd --hosted-zone elephant.example.org >root/env")
 	for _, dir := range []string{"kubernetes/pki/etcd", "patroni", "coredns"} {
 		if err := os.MkdirAll(filepath.Join(n.dir, dir), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	n.run(n.blocks[0])
 	return n
+}
+
+// follow runs the first commands of a section.
+func (n *neighbour) follow(section string) {
+	n.t.Helper()
+	n.blocks = blocksBelow(strings.ReplaceAll(readPage(n.t, "neighbours.md"), "/etc/", n.dir+"/"), section)
+	n.run(n.blocks[0])
+}
+
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }
 
 // blocksBelow returns the fenced blocks in a section of a page, without the indentation of a list.
@@ -112,21 +130,16 @@ func (n *neighbour) run(script string) string {
 // start starts a program that runs until the test ends.
 func (n *neighbour) start(name, script string) {
 	n.t.Helper()
-	file := filepath.Join(n.dir, name+".log")
-	log, err := os.Create(file)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer log.Close() // the program has its own copy
+	var log bytes.Buffer // with a pipe, Wait returns only when all its processes have exited
 	cmd := n.shell(script)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
-		if text, _ := os.ReadFile(file); n.t.Failed() {
+		if text := log.Bytes(); n.t.Failed() {
 			n.t.Logf("%s:\n%s", name, text[max(0, len(text)-8000):])
 		}
 	})
@@ -288,16 +301,7 @@ func TestNeighbours_Kubernetes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	defer cancel()
 	n := newNeighbour(ctx, t, "Kubernetes", "kube-apiserver", "openssl")
-	address := freeAddress(t)
-	_, port, _ := net.SplitHostPort(address)
-	n.write("tokens", "secret,admin,1,system:masters\n")
-	n.run("openssl genrsa -out service.key 2048")
-	n.start("kube-apiserver", "exec kube-apiserver --bind-address=127.0.0.1 --secure-port="+port+" --cert-dir=certs --token-auth-file=tokens --endpoint-reconciler-type=none "+
-		"--service-cluster-ip-range=10.96.0.0/16 --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=service.key "+
-		"--service-account-signing-key-file=service.key --authorization-mode=RBAC --disable-admission-plugins=ServiceAccount "+strings.Join(strings.Fields(n.blocks[1]), " "))
-	api := &kubernetes{url: "https://" + address + "/api/v1/namespaces/default/configmaps", seen: map[string]string{}}
-	eventually(ctx, t, func() error { return api.create(ctx) })
-	go api.inform(ctx)
+	api := n.startKubernetes()
 	n.survives(api.update)
 	// A controller that has watched all the time must end with the newest value.
 	eventually(ctx, t, func() error {
@@ -306,6 +310,21 @@ func TestNeighbours_Kubernetes(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func (n *neighbour) startKubernetes() *kubernetes {
+	ctx, t := n.ctx, n.t
+	address := freeAddress(t)
+	_, port, _ := net.SplitHostPort(address)
+	n.write("tokens", "secret,admin,1,system:masters\n")
+	n.run("openssl genrsa -out service.key 2048")
+	n.start("kube-apiserver", "exec kube-apiserver --bind-address=127.0.0.1 --advertise-address=192.0.2.1 --secure-port="+port+" --cert-dir=certs --token-auth-file=tokens --endpoint-reconciler-type=none "+
+		"--service-cluster-ip-range=10.96.0.0/16 --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=service.key "+
+		"--service-account-signing-key-file=service.key --authorization-mode=RBAC --disable-admission-plugins=ServiceAccount "+strings.Join(strings.Fields(n.blocks[1]), " "))
+	api := &kubernetes{url: "https://" + address + "/api/v1/namespaces/default/configmaps", seen: map[string]string{}}
+	eventually(ctx, t, func() error { return api.create(ctx) })
+	go api.inform(ctx)
+	return api
 }
 
 // kubernetes is a client of an API server, with an informer as controllers have it.
@@ -446,19 +465,7 @@ func TestNeighbours_Patroni(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	defer cancel()
 	n := newNeighbour(ctx, t, "Patroni", "patroni", "setpriv")
-	binaries, err := filepath.Glob("/usr/lib/postgresql/*/bin")
-	if err != nil || len(binaries) == 0 {
-		t.Skip("SKIPPED: no PostgreSQL in /usr/lib/postgresql")
-	}
-	nodes := map[string]string{}
-	for _, name := range []string{"pg1", "pg2"} {
-		api, postgres := freeAddress(t), freeAddress(t)
-		nodes[name] = api
-		n.write(name+".yml", fmt.Sprintf(patroniConfig, name, api, postgres, n.dir, binaries[len(binaries)-1])+n.blocks[1])
-		n.run("install -d -o postgres -m 0700 " + name)
-		n.start(name, "HOME=$PWD/"+name+" exec setpriv --reuid=postgres --regid=postgres --clear-groups patroni "+name+".yml")
-		eventually(ctx, t, func() error { return patroniIs(ctx, api, map[string]string{"pg1": "primary", "pg2": "replica"}[name]) })
-	}
+	nodes := n.startPatroni(patroniConfig)
 	n.survives(func(ctx context.Context) error { return patroniIs(ctx, nodes["pg1"], "primary") })
 	for name, api := range nodes {
 		response, err := http.Get("http://" + api + "/patroni")
@@ -471,6 +478,25 @@ func TestNeighbours_Patroni(t *testing.T) {
 			t.Errorf("%s has failed over: %s, %v", name, text, err)
 		}
 	}
+}
+
+// startPatroni returns the API addresses of the primary pg1 and the replica pg2.
+func (n *neighbour) startPatroni(config string) map[string]string {
+	ctx, t := n.ctx, n.t
+	binaries, err := filepath.Glob("/usr/lib/postgresql/*/bin")
+	if err != nil || len(binaries) == 0 {
+		t.Skip("SKIPPED: no PostgreSQL in /usr/lib/postgresql")
+	}
+	nodes := map[string]string{}
+	for _, name := range []string{"pg1", "pg2"} {
+		api, postgres := freeAddress(t), freeAddress(t)
+		nodes[name] = api
+		n.write(name+".yml", fmt.Sprintf(config, name, api, postgres, n.dir, binaries[len(binaries)-1])+n.blocks[1])
+		n.run("install -d -o postgres -m 0700 " + name)
+		n.start(name, "HOME=$PWD/"+name+" exec setpriv --pdeathsig keep --reuid=postgres --regid=postgres --clear-groups patroni "+name+".yml")
+		eventually(ctx, t, func() error { return patroniIs(ctx, api, map[string]string{"pg1": "primary", "pg2": "replica"}[name]) })
+	}
+	return nodes
 }
 
 // patroniConfig is the part of the configuration that has nothing to do with etcd. The waits are as short as Patroni permits.

@@ -16,14 +16,14 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
-// slowDisk makes every write to the disk of a member take 100 ms longer, until the test ends. It skips the test without strace.
-func slowDisk(t *testing.T, pid int) {
+// slowDisk makes every write to the disk of a member take longer, until the test ends. It skips the test without strace.
+func slowDisk(t *testing.T, pid int, by time.Duration) {
 	t.Helper()
 	strace, err := exec.LookPath("strace")
 	if err != nil {
 		t.Skip("SKIPPED: no strace on PATH, so a slow disk is NOT TESTED (apt-get install strace)")
 	}
-	cmd := exec.Command(strace, "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_exit=100000", "-p", strconv.Itoa(pid))
+	cmd := exec.Command(strace, "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_exit="+strconv.FormatInt(by.Microseconds(), 10), "-p", strconv.Itoa(pid))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestSlowDisk_LeaderMovesAway(t *testing.T) {
 	writer := r.Write("app") // else nothing is measured
 	t.Cleanup(writer.Stop)
 	fast := c.median(20)
-	slowDisk(t, r.EtcdPID(old.ID))
+	slowDisk(t, r.EtcdPID(old.ID), 100*time.Millisecond)
 	begun, slow := time.Now(), c.median(20)
 	out, err := c.on(&old, "slow", "--for", "3s", "--endpoints", old.Etcd.URL).CombinedOutput()
 	if first, _, _ := strings.Cut(string(out), "\n   "); err != nil || !strings.Contains(first, "1. A write to the disk of "+old.ID+" (the leader)") {

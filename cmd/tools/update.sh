@@ -33,5 +33,6 @@ done
 
 npm --prefix cmd/tools/iam install --package-lock-only --save-exact @cloud-copilot/iam-simulate@latest
 npm --prefix cmd/tools/iam update --package-lock-only
+npm --prefix cmd/tools/clients update --package-lock-only
 
 git diff --stat
