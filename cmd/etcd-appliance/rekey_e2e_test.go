@@ -18,8 +18,8 @@ import (
 )
 
 // An operator changes the authority key while clients write, and an instance is replaced. Then old certificates are worthless.
+// It is not parallel, because it limits the write gap to a second, and other clusters take all of the processors.
 func TestRekey_OldCertificatesBecomeInvalid(t *testing.T) {
-	t.Parallel()
 	testRekey(t, rigtest.Etcd(t), "3.7")
 }
 
