@@ -169,7 +169,8 @@ func (m *Machine) start() error {
 	}
 	args = append(args, "--", "systemd-nspawn", "--quiet", "--keep-unit", "--register=no", "--machine="+m.ID, "--directory="+m.path("root"),
 		"--network-namespace-path=/run/netns/"+m.ID, "--capability=CAP_NET_ADMIN", "--bind=/dev/loop"+m.volume,
-		"--kill-signal=SIGRTMIN+4", // systemd handles this signal like the power button
+		"--system-call-filter=pidfd_getfd", // nspawn refuses it by default; on EC2 only the filter of the unit applies
+		"--kill-signal=SIGRTMIN+4",         // systemd handles this signal like the power button
 		"--console=pipe", "--link-journal=no", "--resolv-conf=off", "--timezone=off", "/usr/sbin/machine-init")
 	m.nspawn = exec.Command("/bin/sh", args...)
 	// udev needs a writable /sys, and the volume needs udev.

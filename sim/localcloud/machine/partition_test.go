@@ -31,16 +31,16 @@ func shedsClients(t *testing.T, c *cluster) {
 	m := c.follower(t)
 	partition(t, m, machine.FromPeers)
 	defer heal(t, m)
-	connection, err := net.Dial("tcp", m.Address+":2379")
+	eventually(t, time.Minute, m, "curl -s http://127.0.0.1:2381/status | grep '\"shed\": true\\|command_failing'")
+	connection, err := net.Dial("tcp", m.Address+":2379") // only now: etcd itself closes one that stays without TLS
 	if err == nil {
 		defer connection.Close()
-		connection.SetDeadline(time.Now().Add(30 * time.Second))
+		connection.SetDeadline(time.Now().Add(5 * time.Second))
 		_, err = connection.Read([]byte{0})
 	}
 	if !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("the connection is not reset: %v", err)
+		t.Errorf("the connection is not reset: %v\n%s", err, sh(t, m, "journalctl --no-pager -u etcd-appliance | grep 'shed clients'"))
 	}
-	sh(t, m, "(etcd-appliance status || true) | grep member_isolated")
 }
 
 // cutsFromAWS checks that a member serves without the API and the metadata service.
