@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/route53"
-
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
@@ -33,8 +31,6 @@ type Checker struct {
 	goals     goals
 	archived  archived
 
-	failedChanges map[*route53.ChangeResourceRecordSetsInput]*etcdfake.Cluster // which history served when each was sent
-
 	clientsSeen  time.Duration
 	destructions int // of the fake etcd, when the copies were last listed
 	copyBuffer   []dataCopy
@@ -48,7 +44,6 @@ func New(w *world.World) *Checker {
 	return &Checker{
 		world: w, daemons: map[*world.Daemon]*daemon{}, instances: map[*world.Node]*instance{},
 		serving: map[uint64]bool{}, disowned: map[uint64]bool{}, outvoted: map[uint64]bool{},
-		failedChanges: map[*route53.ChangeResourceRecordSetsInput]*etcdfake.Cluster{},
 		archived: archived{
 			objects: map[string][]byte{}, folders: map[string]*folder{}, heads: map[string]ledger.Write{},
 			restored: map[uint64]bool{}, flushed: map[string]uint64{},

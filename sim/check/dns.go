@@ -6,7 +6,7 @@ import (
 )
 
 // removalAge is how long after the request of a removal the address can still be published: Route53 and etcd have no transaction in common.
-const removalAge = 30 * time.Second
+const removalAge = 20 * time.Second
 
 // publishesVoters is S7.
 func publishesVoters(c *Command) error {

@@ -26,7 +26,7 @@ var (
 	secondDaemon           = newExcuse("S3, C2, C6, C8, C9, C11, L5", "a second daemon runs on the instance, which the lock on the data directory prevents")
 	stopsReplacedData      = newExcuse("S3, C2, C6, C8", "the stopped server runs on data that was replaced by hand")
 	stopsDisowned          = newExcuse("S3, C2, C6, C8", "a daemon has tried to name the cluster of the stopped server as replaced in the claim")
-	removalNotPublished    = newExcuse("S7", "the removal of the voter was requested less than 30 s ago")
+	removalNotPublished    = newExcuse("S7", "the removal of the voter was requested less than 20 s ago")
 	recordDamaged          = newExcuse("S8", "a fault has damaged the record")
 	faultDestroyedLastCopy = newExcuse("S12", "a fault or the termination of an instance has destroyed the last copy")
 	operatorGaveUpWrites   = newExcuse("S13", "an operator has confirmed a plan that replaces the cluster of the writes")

@@ -16,7 +16,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archiver"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
-	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -44,6 +43,9 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 	})
 	if err == nil {
 		d.process.Adopted, d.added = false, 0
+		if in, _ := d.world.Cloud.Instance(n.ID); in.Lifecycle == "Terminating:Wait" {
+			delete(d.check.archived.flushed, n.ID) // its completion of the hook has failed, and C11 judges the next
+		}
 		if n.DiskLost && !n.Etcd.Disk().Inspect().Minor.Known() { // the disk was lost between the record and the start
 			n.RanBefore, n.RecordDamaged = s.Minor, true
 		}
@@ -385,7 +387,9 @@ func (c *Checker) Answered(call awsfake.Call, err error) {
 	}
 	if in, ok := call.Input.(*route53.ChangeResourceRecordSetsInput); ok {
 		c.zoneGoals(in, err)
-		d.published(call.Action, in, c.servedWhenSent(in, &call, err))
+		if !call.Late { // it was judged when it was sent: no daemon can call a request back
+			d.published(call.Action, in)
+		}
 	}
 }
 
@@ -403,27 +407,14 @@ func (d *daemon) called(action string, err error) {
 	}
 }
 
-// servedWhenSent returns the history that a change of the zone was sent for. One that has failed can
-// take effect later, when another history is the cluster.
-func (c *Checker) servedWhenSent(in *route53.ChangeResourceRecordSetsInput, call *awsfake.Call, err error) *etcdfake.Cluster {
-	if sent, ok := c.failedChanges[in]; ok && call.Late {
-		return sent
-	}
-	served := c.world.Served()
-	if err != nil {
-		c.failedChanges[in] = served
-	}
-	return served
-}
-
-// published asks the checks about each address record that is written.
-func (d *daemon) published(action string, in *route53.ChangeResourceRecordSetsInput, served *etcdfake.Cluster) {
+// published asks the checks about each address record that is sent, also if the call fails.
+func (d *daemon) published(action string, in *route53.ChangeResourceRecordSetsInput) {
 	for _, change := range in.ChangeBatch.Changes {
 		if change.Action == r53types.ChangeActionDelete || change.ResourceRecordSet.Type != r53types.RRTypeA {
 			continue
 		}
 		c := &Command{daemon: d, name: action, records: []string{}}
-		if served != nil {
+		if served := d.world.Served(); served != nil {
 			c.before.members = served.Members()
 		}
 		if d.world.Acting == d.process {

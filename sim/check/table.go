@@ -30,7 +30,7 @@ var checks = []Check{
 	{ID: "S3", Before: changesOneServer, Says: "no voter's server is stopped for an upgrade while another that was stopped so does not serve yet, and only the holder of the upgrade lock starts another minor than ran on the data"},
 	{ID: "S4", Event: (*Checker).oneServerEach, Says: "no two servers run as the same member, and no daemon starts one on data that was restored or copied by hand under the record of its member"},
 	{ID: "S6", Event: (*Checker).versionsFit, Says: "the servers of a cluster run the same minor or neighbours, and the cluster version changes by one minor, and back only during a downgrade"},
-	{ID: "S7", After: publishesVoters, Says: "the DNS address record is never empty, and has addresses of voters only"},
+	{ID: "S7", After: publishesVoters, Says: "a DNS address record that a daemon sends is never empty, and has addresses of voters only"},
 	{ID: "S8", After: explainsRecord, Says: "the record beside the data, the member list and the upgrade lock fit together, as the allow-list in record.go says"},
 	{ID: "S10", Event: (*Checker).membersConnect, Says: "any two servers of a cluster can connect to each other, whatever each of them has of TLS"},
 	{ID: "S11", Quiet: unites, Says: "one minute after the last fault, no two histories of one cluster serve; until then the network can separate them, or the daemon of the member that was forced cannot run"},

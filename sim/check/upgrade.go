@@ -21,6 +21,7 @@ type upgrade struct {
 	resizedAt time.Duration // when the number of members last changed
 	cluster   *etcdfake.Cluster
 	version   states.MinorVersion // of that cluster, last seen
+	lowered   states.MinorVersion // its version before a downgrade that no server has followed
 }
 
 // gateAge is how old a daemon's knowledge can be when it stops its server: it reads everything within 2 s of the stop, by a clock that can
@@ -217,7 +218,13 @@ func (c *Checker) versionsFit() error {
 	}
 	u := &c.upgrade
 	before, now := u.version, cluster.Version()
-	if u.cluster == cluster && before != now && before.Known() && !isFirstVersion(before) && before.Next() != now && !cluster.Downgrading() {
+	switch {
+	case u.cluster != cluster, before == now && oldest == now:
+		u.lowered = states.MinorVersion{}
+	case before == now, !before.Known(), isFirstVersion(before), before.Next() == now:
+	case cluster.Downgrading():
+		u.lowered = before
+	case u.lowered.Next() != now: // else the downgrade was cancelled, and an upgrade step has ended meanwhile
 		return fmt.Errorf("the cluster version changes from %s to %s", before, now)
 	}
 	u.cluster = cluster
