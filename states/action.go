@@ -5,23 +5,23 @@ import "time"
 // verdict is the result of a state's function for one observation: the event that ends the state,
 // or what to do in it.
 type verdict struct {
-	event    Event
-	why      string
-	commands []Command
-	reports  []Report
-	needs    Needs
-	done     bool
-	hopeless time.Time // see memory
-	ending   time.Time // see memory
-	lost     time.Time // see memory
-	stranded time.Time // see memory
-	resolved time.Time // see memory
-	alone    time.Time // see memory
-	forked   time.Time // see memory
-	dropped  time.Time // see memory
-	unforced time.Time // see memory
-	disputed Fact      // see memory; Unknown changes nothing
-	expelled bool      // see memory
+	event      Event
+	why        string
+	commands   []Command
+	reports    []Report
+	needs      Needs
+	done       bool
+	hopeless   time.Time // see memory
+	ending     time.Time // see memory
+	lost       time.Time // see memory
+	stranded   time.Time // see memory
+	inDNSUntil time.Time // see memory
+	alone      time.Time // see memory
+	forked     time.Time // see memory
+	dropped    time.Time // see memory
+	unforced   time.Time // see memory
+	disputed   Fact      // see memory; Unknown changes nothing
+	expelled   bool      // see memory
 }
 
 func move(on Event, why string) verdict { return verdict{event: on, why: why} }

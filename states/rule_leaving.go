@@ -203,9 +203,9 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 	case !t.claimIsOurs():
 		return false
 	case t.published(t.Self.Address):
-		v.why, v.resolved = "instance is being terminated: withdrawing its address from DNS", t.Now.Add(lifetime)
+		v.why, v.inDNSUntil = "instance is being terminated: withdrawing its address from DNS", t.Now.Add(lifetime)
 		return t.updateDNS(v)
 	}
 	v.why = fmt.Sprintf("instance is being terminated: serving until DNS answers of the last %s have expired", lifetime)
-	return t.Now.Before(later(t.resolved, t.entered.Add(lifetime)))
+	return t.Now.Before(later(t.inDNSUntil, t.entered.Add(lifetime)))
 }

@@ -111,7 +111,11 @@ func (t *turn) reportQuorumLoss(v *verdict) {
 	switch {
 	case c.Local.Protected: // it answers, but rejects requests without a user
 	case t.State == Joining && t.Process.Running == No && t.lacksHealthyQuorum(): // before 3.5, a server lists the members without a quorum
-		v.report(QuorumLost, "quorum lost: too few voters are healthy; start the other members, or run etcd-appliance recover if they are lost")
+		text := "quorum lost: too few voters are healthy; start the other members, or run etcd-appliance recover if they are lost"
+		if t.mayBeCutOff() {
+			text = cutOffText
+		}
+		v.report(QuorumLost, text)
 	case c.Known != No || t.Now.Sub(c.Lost) <= reportAfter:
 	case t.State == Bootstrapping:
 		v.report(ClusterNotFormed, "the cluster has not formed: too few of the claimed instances serve, or they cannot reach each other")
@@ -135,11 +139,18 @@ func (t *turn) quorumLossText() string {
 	case t.Disk.State != DiskMember || !votes:
 		return "quorum lost: no member answers"
 	}
-	if t.Served() != No && !t.Service.At.IsZero() { // its data may be far behind
-		return "this instance reaches no quorum, but the other members may have one: do not terminate an instance; check them from another machine"
+	if t.mayBeCutOff() {
+		return cutOffText
 	}
 	if t.quorumTerminated() {
 		return "quorum lost for good, too many members are terminated: " + who + ", do not terminate it; run etcd-appliance recover"
 	}
 	return "quorum lost: " + who + ", do not terminate it; start the other members, or run etcd-appliance recover if they are lost"
 }
+
+// cutOffText does not name the command recover, because the data of this instance may be far behind.
+const cutOffText = "this instance reaches no quorum, but the other members may have one: " +
+	"do not terminate an instance; check them from another machine"
+
+// mayBeCutOff reports whether the probes leave open that the other members serve clients.
+func (t *turn) mayBeCutOff() bool { return !t.Service.At.IsZero() && t.Served() != No }
