@@ -350,9 +350,11 @@ DEMO_FIRST := $(call server,$(firstword $(DEMO_MINORS)))
 DEMO_LAST  := $(call server,$(lastword $(DEMO_MINORS)))
 DEMO_LATER := $(DEMO_LAST) $(ETCDUTL)
 DEMO_EARLY := $(if $(wildcard $(DEMO_LAST))$(findstring --etcd-,$(ARGS)),,yes)
+# make -n runs a recipe that names MAKE itself.
+DEMO_INSTALL := --install '$(MAKE) $(DEMO_LATER)'
 .PHONY: demo
 demo: build dev $(DEMO_FIRST) $(if $(DEMO_EARLY),,$(DEMO_LATER)) ## watch real etcd processes form, repair and upgrade a cluster on loopback
-	$(DEV) demo $(if $(DEMO_EARLY),--install '$(MAKE) $(DEMO_LATER)') $(ARGS)
+	$(DEV) demo $(if $(DEMO_EARLY),$(DEMO_INSTALL)) $(ARGS)
 
 .PHONY: picture
 picture: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record the demo as the moving picture of the README

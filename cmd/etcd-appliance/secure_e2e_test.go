@@ -21,8 +21,7 @@ import (
 )
 
 // An operator encrypts a running cluster while clients write over HTTP. An instance is replaced, and then he closes HTTP.
-func TestSecure_RunningClusterMovesToTLS(t *testing.T) {
-	t.Parallel()
+func TestSecure_RunningClusterMovesToTLS(t *testing.T) { // not parallel: it measures time
 	testSecure(t, "3.7", 3)
 }
 
