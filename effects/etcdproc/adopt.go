@@ -94,7 +94,7 @@ func minorOf(r pidFile, id procID) states.MinorVersion {
 
 // watch waits for the end of a process that this supervisor has not started. Only its parent could know its exit status.
 func (s *Supervisor) watch(l *live) {
-	waitEnd(l.id, s.closed, unix.PidfdOpen)
+	waitEnd(l.id, s.closed, pidfdOpen)
 	_, _ = unix.Wait4(l.id.PID, nil, unix.WNOHANG, nil) // after the daemon has replaced its own process, etcd is still its child
 	s.ended(l, end{})
 }

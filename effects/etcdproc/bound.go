@@ -24,7 +24,7 @@ func Bound(cmd *exec.Cmd, started ...func()) (output string, err error) {
 	defer runtime.UnlockOSThread()
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = endsWithParent()
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 )
 
 // Limits of the number of entries that a leader keeps for followers that lag. A follower that lags more needs the whole database again: with etcd's
@@ -24,9 +22,8 @@ const (
 // catchUpEntries returns how many entries fit into the memory that they may take.
 func catchUpEntries(dataDir string) int {
 	bound := int64(catchUpMemory)
-	var info unix.Sysinfo_t
-	if unix.Sysinfo(&info) == nil {
-		bound = min(bound, int64(uint64(info.Totalram)*uint64(info.Unit)/16)) //nolint:gosec,unconvert // 32 bits on some machines
+	if memory, _, err := machine(); err == nil {
+		bound = min(bound, memory/16)
 	}
 	return int(min(catchUpMax, max(catchUpMin, bound/entrySize(dataDir))))
 }

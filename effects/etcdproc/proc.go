@@ -65,11 +65,11 @@ func (id procID) signal(sig unix.Signal) error {
 
 // startedAt returns the start time by the wall clock.
 func (id procID) startedAt(now time.Time) time.Time {
-	var up unix.Sysinfo_t
-	if err := unix.Sysinfo(&up); err != nil {
+	_, uptime, err := machine()
+	if err != nil {
 		return now
 	}
-	age := time.Duration(up.Uptime)*time.Second - time.Duration(id.Start)*time.Second/ticksPerSecond //nolint:gosec // ticks since the boot
+	age := uptime - time.Duration(id.Start)*time.Second/ticksPerSecond //nolint:gosec // ticks since the boot
 	return now.Add(-max(0, age))
 }
 

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package shed
+
+import (
+	"errors"
+	"net/netip"
+)
+
+// Start fails: the daemon runs only on Linux.
+func Start(int, int, netip.Addr) (stop func(), err error) { return nil, errors.ErrUnsupported }
