@@ -47,6 +47,19 @@ func (a *AutoScalingClient) PutLifecycleHook(ctx context.Context, in *autoscalin
 	})
 }
 
+// DeleteLifecycleHook deletes a hook. The actions that it has started stay open.
+func (a *AutoScalingClient) DeleteLifecycleHook(ctx context.Context, in *autoscaling.DeleteLifecycleHookInput, _ ...func(*autoscaling.Options)) (*autoscaling.DeleteLifecycleHookOutput, error) {
+	return serve(ctx, a.c, a.call("DeleteLifecycleHook"), in, func(r *request, in *autoscaling.DeleteLifecycleHookInput) (*autoscaling.DeleteLifecycleHookOutput, error) {
+		g, named := r.group(*in.AutoScalingGroupName), func(h Hook) bool { return h.Name == *in.LifecycleHookName }
+		if g == nil || !slices.ContainsFunc(g.Hooks, named) {
+			return nil, Error("ValidationError", "No Lifecycle Hook found with name '"+*in.LifecycleHookName+"'")
+		}
+		r.touch()
+		g.Hooks = slices.DeleteFunc(slices.Clone(g.Hooks), named)
+		return &autoscaling.DeleteLifecycleHookOutput{}, nil
+	})
+}
+
 // DescribeLifecycleHooks lists the hooks of a group; it has no pages.
 func (a *AutoScalingClient) DescribeLifecycleHooks(ctx context.Context, in *autoscaling.DescribeLifecycleHooksInput, _ ...func(*autoscaling.Options)) (*autoscaling.DescribeLifecycleHooksOutput, error) {
 	return serve(ctx, a.c, a.call("DescribeLifecycleHooks"), in, func(r *request, in *autoscaling.DescribeLifecycleHooksInput) (*autoscaling.DescribeLifecycleHooksOutput, error) {

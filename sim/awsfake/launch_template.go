@@ -61,6 +61,31 @@ func (e *EC2Client) CreateLaunchTemplateVersion(ctx context.Context, in *ec2.Cre
 	})
 }
 
+// DescribeLaunchTemplateVersions returns the user data of versions. The first version is the default.
+func (e *EC2Client) DescribeLaunchTemplateVersions(ctx context.Context, in *ec2.DescribeLaunchTemplateVersionsInput, _ ...func(*ec2.Options)) (*ec2.DescribeLaunchTemplateVersionsOutput, error) {
+	return serve(ctx, e.c, e.call("DescribeLaunchTemplateVersions"), in, describeVersions)
+}
+
+func describeVersions(r *request, in *ec2.DescribeLaunchTemplateVersionsInput) (*ec2.DescribeLaunchTemplateVersionsOutput, error) {
+	t := r.launchTemplate(orText(r.call.Region, r.opt.Region), orText(aws.ToString(in.LaunchTemplateId), aws.ToString(in.LaunchTemplateName)))
+	if t == nil {
+		return nil, Error("InvalidLaunchTemplateId.NotFound", "The specified launch template does not exist.")
+	}
+	out := &ec2.DescribeLaunchTemplateVersionsOutput{}
+	for _, version := range in.Versions {
+		n, err := strconv.Atoi(version)
+		if err != nil {
+			n = map[string]int{"$Default": 1, "$Latest": len(t.Versions)}[version]
+		}
+		if n < 1 || n > len(t.Versions) {
+			return nil, Error("InvalidLaunchTemplateId.VersionNotFound", "Could not find launch template version "+version)
+		}
+		data := &types.ResponseLaunchTemplateData{UserData: aws.String(base64.StdEncoding.EncodeToString([]byte(t.Versions[n-1].UserData)))}
+		out.LaunchTemplateVersions = append(out.LaunchTemplateVersions, types.LaunchTemplateVersion{VersionNumber: aws.Int64(int64(n)), LaunchTemplateData: data})
+	}
+	return out, nil
+}
+
 func launchTemplateVersion(data *types.RequestLaunchTemplateData) (v LaunchTemplateVersion, err error) {
 	text, err := base64.StdEncoding.DecodeString(aws.ToString(data.UserData))
 	if err != nil {

@@ -47,7 +47,10 @@ type KMS interface {
 }
 
 // Clients are the types whose methods have the operations that the models are needed for.
-var Clients = []reflect.Type{reflect.TypeFor[*EC2Client](), reflect.TypeFor[*AutoScalingClient](), reflect.TypeFor[*Route53Client](), reflect.TypeFor[*S3Client](), reflect.TypeFor[KMS]()}
+var Clients = []reflect.Type{
+	reflect.TypeFor[*EC2Client](), reflect.TypeFor[*AutoScalingClient](), reflect.TypeFor[*Route53Client](), reflect.TypeFor[*S3Client](),
+	reflect.TypeFor[KMS](), reflect.TypeFor[CloudWatchLogs](), reflect.TypeFor[CloudWatch](), reflect.TypeFor[CloudFormation](),
+}
 
 // InputOf returns the input of an operation. The method of an interface has no receiver.
 func InputOf(operation reflect.Method) reflect.Type {
@@ -234,6 +237,8 @@ func Refuse(service string, in any) error {
 		return Error("InvalidArgument", detected)
 	case service == "kms":
 		return Error("ValidationException", detected)
+	case service == "logs":
+		return Error("InvalidParameterException", detected)
 	case service != "ec2":
 		return Error("ValidationError", detected)
 	case bad.constraint == missing:

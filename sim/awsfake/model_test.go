@@ -110,7 +110,7 @@ func TestModel_IsTakenFromServiceModels(t *testing.T) {
 		if client.Kind() == reflect.Pointer {
 			service = strings.ToLower(strings.TrimSuffix(client.Elem().Name(), "Client"))
 		}
-		m := readServiceModel(t, filepath.Join(directory, "data", service))
+		m := readServiceModel(t, filepath.Join(directory, "data", strings.Replace(service, "cloudwatchlogs", "logs", 1)))
 		for n := range client.NumMethod() {
 			call := client.Method(n)
 			if operation, ok := m.Operations[call.Name]; ok {
@@ -187,7 +187,9 @@ func (m *serviceModel) rules(t *testing.T, all map[string]string, service string
 			if value.Kind() == reflect.Pointer {
 				value = value.Elem()
 			}
-			m.rules(t, all, service, value, member.Shape)
+			if value.Kind() == reflect.Struct { // a union is an interface
+				m.rules(t, all, service, value, member.Shape)
+			}
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	autoscalingtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
@@ -41,6 +42,7 @@ type backend struct {
 	s3          *s3.Client
 	kms         *kms.Client
 	sts         *sts.Client
+	logs        *cloudwatchlogs.Client
 	template    string // launch template for new groups
 	hooks       bool   // it supports lifecycle actions and instance refreshes
 }
@@ -55,7 +57,7 @@ func newBackend(t *testing.T, name, url string) *backend {
 		config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider("conformance", "secret", "")),
 		config.WithRetryer(func() aws.Retryer { return retryLostResponse() }))
 	must(t, err)
-	return &backend{name: name, url: url, template: "etcd",
+	return &backend{name: name, url: url, template: "etcd", logs: cloudwatchlogs.NewFromConfig(c),
 		ec2: ec2.NewFromConfig(c), autoscaling: autoscaling.NewFromConfig(c), route53: route53.NewFromConfig(c),
 		s3: s3.NewFromConfig(c, func(o *s3.Options) { o.UsePathStyle = true }), kms: kms.NewFromConfig(c), sts: sts.NewFromConfig(c)}
 }

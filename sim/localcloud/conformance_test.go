@@ -23,14 +23,14 @@ type conformance struct {
 // that an independent emulator checks our assumptions about AWS.
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	suites := map[string][]conformance{"ec2": slices.Concat(ec2Cases, securityGroupCases), "autoscaling": slices.Concat(autoScalingCases, replaceCases), "route53": route53Cases, "s3": s3Cases, "kms": kmsCases, "sts": stsCases}
+	suites := map[string][]conformance{"ec2": slices.Concat(ec2Cases, securityGroupCases, userDataCases), "autoscaling": slices.Concat(autoScalingCases, replaceCases), "route53": route53Cases, "s3": s3Cases, "kms": kmsCases, "sts": stsCases, "logs": logCases}
 	for _, open := range []struct {
 		name string
 		open func(*testing.T) *backend
 	}{{"ours", ours}, {"moto", moto}} {
 		t.Run(open.name, func(t *testing.T) {
 			b := open.open(t)
-			for _, service := range []string{"ec2", "autoscaling", "route53", "s3", "kms", "sts"} {
+			for _, service := range []string{"ec2", "autoscaling", "route53", "s3", "kms", "sts", "logs"} {
 				for _, c := range suites[service] {
 					t.Run(service+"/"+c.name, func(t *testing.T) { c.check(t, b) })
 				}

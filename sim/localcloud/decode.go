@@ -111,6 +111,7 @@ func fill(v reflect.Value, n *node) error {
 // renamed has the fields that EC2 sends with another name
 // (https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_IpPermission.html).
 var renamed = map[string]string{
+	"DescribeLaunchTemplateVersionsInput.LaunchTemplateVersion": "Versions",
 	"IpPermission.Groups":                       "UserIdGroupPairs",
 	"CreateSecurityGroupInput.GroupDescription": "Description",
 }

@@ -17,17 +17,18 @@ type dialect struct {
 
 // ec2Names lists the fields whose element is not the name in lower camel case.
 var ec2Names = map[string]string{
-	"DescribeInstancesOutput.Reservations":          "reservationSet",
-	"Reservation.Instances":                         "instancesSet",
-	"TerminateInstancesOutput.TerminatingInstances": "instancesSet",
-	"StopInstancesOutput.StoppingInstances":         "instancesSet",
-	"StartInstancesOutput.StartingInstances":        "instancesSet",
-	"DescribeSecurityGroupsOutput.SecurityGroups":   "securityGroupInfo",
-	"IpPermission.UserIdGroupPairs":                 "groups",
-	"Instance.Tags":                                 "tagSet",
-	"Instance.NetworkInterfaces":                    "networkInterfaceSet",
-	"Instance.State":                                "instanceState",
-	"Instance.StateTransitionReason":                "reason",
+	"DescribeLaunchTemplateVersionsOutput.LaunchTemplateVersions": "launchTemplateVersionSet",
+	"DescribeInstancesOutput.Reservations":                        "reservationSet",
+	"Reservation.Instances":                                       "instancesSet",
+	"TerminateInstancesOutput.TerminatingInstances":               "instancesSet",
+	"StopInstancesOutput.StoppingInstances":                       "instancesSet",
+	"StartInstancesOutput.StartingInstances":                      "instancesSet",
+	"DescribeSecurityGroupsOutput.SecurityGroups":                 "securityGroupInfo",
+	"IpPermission.UserIdGroupPairs":                               "groups",
+	"Instance.Tags":                                               "tagSet",
+	"Instance.NetworkInterfaces":                                  "networkInterfaceSet",
+	"Instance.State":                                              "instanceState",
+	"Instance.StateTransitionReason":                              "reason",
 }
 
 var (

@@ -28,11 +28,15 @@ func (s *Server) Handler() http.Handler {
 		"route53": func(caller, _ string) http.Handler { return s.route53(s.cloud.Route53(caller)) },
 		"s3":      func(caller, _ string) http.Handler { return s.s3(s.cloud.S3(caller)) },
 		"kms":     func(_, region string) http.Handler { return s.kms.serve(region) },
+		"logs":    s.logs, "monitoring": s.alarms,
+		"cloudformation": func(caller, region string) http.Handler {
+			return s.query(cloudFormationService, stacks{s, caller, region})
+		},
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		found := scope.FindStringSubmatch(r.Header.Get("Authorization"))
 		if found == nil || services[found[3]] == nil {
-			http.Error(w, "the request is not signed for ec2, autoscaling, route53, s3, kms or sts", http.StatusForbidden)
+			http.Error(w, "the request is not signed for a service of the local cloud", http.StatusForbidden)
 			return
 		}
 		w.Header().Set("x-amzn-RequestId", requestID())

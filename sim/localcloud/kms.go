@@ -62,28 +62,33 @@ func (m *keyManagement) serve(region string) http.Handler {
 		case actions[action] == nil:
 			err = awsfake.Error("UnknownOperationException", "The local cloud has no "+action+" in KMS.")
 		default:
-			if err = refuse(action, body); err != nil {
+			if err = refuse(reflect.TypeFor[awsfake.KMS](), "kms", action, body); err != nil {
 				break
 			}
 			m.mu.Lock()
 			out, err = actions[action](region, &in)
 			m.mu.Unlock()
 		}
-		status := http.StatusOK
-		if err != nil {
-			var code, message string
-			status, code, message = failure(err)
-			out = map[string]string{"__type": code, "message": message}
-		}
-		w.Header().Set("Content-Type", "application/x-amz-json-1.1")
-		w.WriteHeader(status)
-		_ = json.NewEncoder(w).Encode(out)
+		replyAWSJSON(w, out, err)
 	})
 }
 
+// replyAWSJSON writes a result or an error in the protocol of KMS and CloudWatch Logs.
+func replyAWSJSON(w http.ResponseWriter, out any, err error) {
+	status := http.StatusOK
+	if err != nil {
+		var code, message string
+		status, code, message = failure(err)
+		out = map[string]string{"__type": code, "message": message}
+	}
+	w.Header().Set("Content-Type", "application/x-amz-json-1.1")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(out)
+}
+
 // refuse checks a request by the service model.
-func refuse(action string, body []byte) error {
-	operation, ok := reflect.TypeFor[awsfake.KMS]().MethodByName(action)
+func refuse(operations reflect.Type, service, action string, body []byte) error {
+	operation, ok := operations.MethodByName(action)
 	if !ok {
 		return nil
 	}
@@ -91,7 +96,7 @@ func refuse(action string, body []byte) error {
 	if err := json.Unmarshal(body, in); err != nil {
 		return awsfake.Error("SerializationException", err.Error())
 	}
-	return awsfake.Refuse("kms", in)
+	return awsfake.Refuse(service, in)
 }
 
 func (m *keyManagement) createKey(region string, in *kmsRequest) (any, error) {

@@ -19,7 +19,7 @@ const (
 	Hanging            // it never responds
 )
 
-// SetOutage starts or ends the outage of one service: autoscaling, ec2, kms, route53, s3 or sts. It
+// SetOutage starts or ends the outage of one service: autoscaling, ec2, kms, logs, route53, s3 or sts. It
 // affects only the API, and only instances, so that a test can still watch and act as an operator.
 func (s *Server) SetOutage(service string, outage Outage) { s.outages.Store(service, outage) }
 
@@ -39,7 +39,7 @@ func (s *Server) failInOutage(w http.ResponseWriter, r *http.Request, caller, se
 		ec2Error(w, "", err)
 	case service == "s3":
 		s3Error(w, r, err)
-	case service == "kms":
+	case service == "kms", service == "logs":
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = json.NewEncoder(w).Encode(map[string]string{"__type": code, "message": message})
 	default:

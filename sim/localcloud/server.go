@@ -1,7 +1,8 @@
 // Package localcloud serves awsfake over real HTTP and DNS on loopback. It is the
 // AWS of the demo and of the end-to-end tests, and works with the aws command line.
 //
-// One endpoint serves EC2, Auto Scaling, Route53, S3, KMS and STS. The credential scope
+// One endpoint serves EC2, Auto Scaling, Route53, S3, KMS, STS, CloudWatch and the
+// signals of CloudFormation. The credential scope
 // in the signature of a request selects the service, and the access key ID is the
 // name of the caller. Every instance has its own loopback address with a metadata
 // service. A Launcher starts the processes of the instances.
@@ -73,8 +74,10 @@ type Server struct {
 	// machines is the metadata service of all machines; nil without Options.Network.
 	machines *http.Server
 
-	mu    sync.Mutex // guards cloud
-	cloud *awsfake.Cloud
+	mu         sync.Mutex // guards the next three
+	cloud      *awsfake.Cloud
+	monitoring map[string]*monitoring // by region
+	signals    map[string]string      // by stack
 
 	wake chan struct{} // the cloud has changed, and so may its next event
 	work *work         // launches and kills, in order
@@ -90,6 +93,7 @@ type Server struct {
 func New(o Options) (*Server, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Server{opt: o, wake: make(chan struct{}, 1), work: newWork(o.Network != nil), stop: stop}
+	s.monitoring, s.signals = map[string]*monitoring{}, map[string]string{}
 	s.opt.Cloud.Now = time.Now
 	if o.Network == nil {
 		b, err := reserveBlock(o.Block)

@@ -32,10 +32,10 @@ const (
 func (r *Rig) Launch(ctx context.Context, n int) error {
 	in := &autoscaling.CreateAutoScalingGroupInput{
 		AutoScalingGroupName: &r.options.Group, MinSize: aws.Int32(0), MaxSize: aws.Int32(100), DesiredCapacity: aws.Int32(int32(n)),
-		LifecycleHookSpecificationList: r.hooks(), InstanceMaintenancePolicy: r.maintenancePolicy(n),
+		LifecycleHookSpecificationList: r.hooks(), InstanceMaintenancePolicy: r.maintenancePolicy(n), Tags: r.settingTags(),
 	}
 	if r.options.OtherRegion != "" {
-		in.Tags = stackTags
+		in.Tags = append(in.Tags, stackTags...)
 	}
 	_, err := r.autoscaling().CreateAutoScalingGroup(ctx, in)
 	return err

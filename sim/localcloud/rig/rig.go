@@ -65,6 +65,7 @@ type Options struct {
 	MaintenancePolicy bool          // the group launches a replacement before it terminates an instance
 	HookTimeout       time.Duration // of both hooks, at least 30 s; default: those of the template
 	ZoneByID          bool          // the daemons get the cluster name and only the ID of the hosted zone
+	CloudWatch        bool          // the daemons write to a log group, and the group has the tags that --stack needs
 	Without           Without       // the parts that DefaultStack leaves off
 
 	// Cloud sets the delays of the cloud. By default instances start and end immediately.
@@ -222,6 +223,9 @@ func (r *Rig) newLauncher() (*localcloud.ProcessLauncher, error) {
 		cmd := exec.Command(r.options.Daemon, args...)
 		// On EC2 these durations cover load and the caches of resolvers. A cloud on loopback has neither.
 		cmd.Env = append(plainEnvironment(), "ETCD_APPLIANCE_UPGRADE_SOAK=1s", "ETCD_APPLIANCE_DNS_TTL=1s", "ETCD_APPLIANCE_DNS_PROPAGATION=0s")
+		if r.options.CloudWatch { // earlier releases refuse the flag, and ignore the variable
+			cmd.Env = append(cmd.Env, "ETCD_APPLIANCE_LOG_GROUP="+r.LogGroup())
+		}
 		return cmd
 	}
 	return l, nil

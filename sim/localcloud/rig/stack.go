@@ -27,7 +27,7 @@ func (o Options) DefaultStack() Options {
 	o.Archive = o.Without.Archive == ""
 	o.Hooks = o.Without.Hooks == ""
 	o.MaintenancePolicy = o.Without.MaintenancePolicy == ""
-	o.ZoneByID = true
+	o.ZoneByID, o.CloudWatch = true, true
 	return o
 }
 
@@ -56,4 +56,22 @@ func (r *Rig) maintenancePolicy(n int) *types.InstanceMaintenancePolicy {
 		MinHealthyPercentage: aws.Int32(defaultstack.MinHealthyPercentage),
 		MaxHealthyPercentage: aws.Int32(int32(defaultstack.MaxHealthyPercentage(max(n, 1)))),
 	}
+}
+
+// LogGroup returns the log group of [Options.CloudWatch].
+func (r *Rig) LogGroup() string { return "/etcd-appliance/" + r.options.Group }
+
+// settingTags returns the settings of the daemons as tags, because the group has no user data.
+func (r *Rig) settingTags() (tags []types.Tag) {
+	add := func(wanted bool, name, value string) {
+		if wanted && r.options.CloudWatch {
+			tags = append(tags, types.Tag{Key: aws.String("ETCD_APPLIANCE_" + name), Value: &value, PropagateAtLaunch: aws.Bool(false)})
+		}
+	}
+	add(true, "LOG_GROUP", r.LogGroup())
+	add(true, "HOSTED_ZONE", r.zoneID)
+	add(r.options.Bucket != "", "BUCKET", r.options.Bucket)
+	add(r.options.Archive, "ARCHIVE", "s3://"+archiveBucket+"/"+r.options.Group)
+	add(r.options.Authority, "AUTHORITY_KEY", AuthorityKey)
+	return tags
 }

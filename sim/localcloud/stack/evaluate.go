@@ -133,6 +133,8 @@ func (s *Stack) call(function string, n *yaml.Node) (any, error) {
 			parts = append(parts, part)
 		}
 		return parts, nil
+	case function == "Join" && len(arguments) == 2:
+		return strings.Join(properties{"list": arguments[1]}.texts("list"), fmt.Sprint(arguments[0])), nil
 	case function == "Select" && len(arguments) == 2:
 		list, _ := arguments[1].([]any)
 		if i, err := strconv.Atoi(fmt.Sprint(arguments[0])); err == nil && i >= 0 && i < len(list) {

@@ -32,8 +32,9 @@ var kinds map[string]kind
 func init() { // not in the declaration, because the functions refer to the table
 	kinds = map[string]kind{
 		"AWS::AutoScaling::AutoScalingGroup": {createGroup, updateGroup},
+		"AWS::CloudWatch::Alarm":             {createAlarm, nil},
 		"AWS::EC2::LaunchTemplate":           {createLaunchTemplate, updateLaunchTemplate},
-		"AWS::EC2::SecurityGroup":            {createSecurityGroup, nil},
+		"AWS::EC2::SecurityGroup":            {createSecurityGroup, updateSecurityGroup},
 		"AWS::EC2::SecurityGroupIngress":     {createIngress, nil},
 		"AWS::IAM::InstanceProfile":          {accept, nil},
 		"AWS::IAM::Policy":                   {accept, nil},
@@ -43,6 +44,8 @@ func init() { // not in the declaration, because the functions refer to the tabl
 		"AWS::Route53::HostedZone":           {createZone, nil},
 		"AWS::S3::Bucket":                    {createBucket, nil},
 		"AWS::S3::BucketPolicy":              {accept, nil},
+		"AWS::SNS::Subscription":             {accept, nil},
+		"AWS::SNS::Topic":                    {accept, nil},
 	}
 }
 
@@ -115,7 +118,16 @@ func createSecurityGroup(s *Stack, id string) (attributes, error) {
 			return nil, err
 		}
 	}
-	return attributes{"Ref": *out.GroupId, "GroupId": *out.GroupId}, nil
+	return attributes{"Ref": *out.GroupId, "GroupId": *out.GroupId, "description": *p.text("GroupDescription")}, nil
+}
+
+// updateSecurityGroup refuses what CloudFormation refuses: a new description needs a new group, whose name is taken.
+func updateSecurityGroup(s *Stack, id string) error {
+	p, err := s.properties(id)
+	if err == nil && p.text("GroupName") != nil && *p.text("GroupDescription") != s.resources[id]["description"] {
+		return errors.New("a custom-named resource requires replacing")
+	}
+	return err
 }
 
 func createIngress(s *Stack, id string) (attributes, error) {
