@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 )
@@ -13,7 +14,7 @@ import (
 type scene struct {
 	name      string // of the cluster
 	since     time.Duration
-	outcomes  []outcome
+	outcomes  []acts.Outcome
 	view      *clusterview.View
 	written   rig.Progress
 	decisions []rig.Decision
@@ -22,7 +23,7 @@ type scene struct {
 
 func (p *play) scene() *scene {
 	return &scene{
-		name: p.rig.Name(), since: time.Since(p.begun), outcomes: p.outcomesNow(), view: p.rig.Latest(),
+		name: p.rig.Name(), since: time.Since(p.begun), outcomes: p.Outcomes(), view: p.rig.Latest(),
 		written: p.writer.Progress(), decisions: p.rig.Decisions(), begun: p.begun,
 	}
 }
@@ -74,12 +75,12 @@ func (s *scene) acts(width int) []line {
 	lines := []line{{{dim, "  " + row("act", "healthy", "DNS", "write gap")}}}
 	for _, o := range s.outcomes {
 		switch {
-		case o.over:
-			lines = append(lines, line{{good, "✓ "}, {plain, row(o.title, seconds(o.healthy), seconds(o.right), gap(o.written.Lap))}})
-		case o.begun.IsZero():
-			lines = append(lines, line{{dim, "  " + o.title}})
+		case o.Over:
+			lines = append(lines, line{{good, "✓ "}, {plain, row(o.Title, acts.Seconds(o.Healthy), acts.Seconds(o.Right), acts.Gap(o.Gap))}})
+		case o.Begun.IsZero():
+			lines = append(lines, line{{dim, "  " + o.Title}})
 		default:
-			lines = append(lines, line{{busy, "▸ "}, {bold, fmt.Sprintf("%-*s", head, o.title)}, {busy, fmt.Sprintf("%9s", seconds(time.Since(o.begun)))}})
+			lines = append(lines, line{{busy, "▸ "}, {bold, fmt.Sprintf("%-*s", head, o.Title)}, {busy, fmt.Sprintf("%9s", acts.Seconds(time.Since(o.Begun)))}})
 		}
 	}
 	return lines
@@ -88,8 +89,8 @@ func (s *scene) acts(width int) []line {
 // waits shows what the current act waits for.
 func (s *scene) waits() line {
 	for _, o := range s.outcomes {
-		if !o.begun.IsZero() && !o.over {
-			return line{{dim, "  waiting "}, {busy, o.wrong}}
+		if !o.Begun.IsZero() && !o.Over {
+			return line{{dim, "  waiting "}, {busy, o.Wrong}}
 		}
 	}
 	return line{{dim, "  waiting "}, {dim, "-"}}
@@ -177,7 +178,7 @@ func (s *scene) dns(width int) line {
 // client shows the progress of the writer.
 func (s *scene) client(width int) line {
 	p := s.written
-	text := fmt.Sprintf("%d keys acknowledged   longest gap %s", p.Acked, gap(p.Longest))
+	text := fmt.Sprintf("%d keys acknowledged   longest gap %s", p.Acked, acts.Gap(p.Longest))
 	if p.Failed > 0 && width >= narrow {
 		text += fmt.Sprintf("   retries %d", p.Failed)
 	}

@@ -102,7 +102,7 @@ func (p *play) show(ctx context.Context, o *Options) ([]check, error) {
 	})
 	defer watching.Wait()
 	defer leave()
-	if err := p.perform(ctx, acts(o.Size, o.Rig.EtcdVersion, o.To, o.Install != nil), pause); err != nil {
+	if err := p.perform(ctx, p.program(o.Size, o.Rig.EtcdVersion, o.To, o.Install != nil), pause); err != nil {
 		return nil, err
 	}
 	return p.checks(ctx, o.Size), nil

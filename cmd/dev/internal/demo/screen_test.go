@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 )
@@ -16,14 +17,14 @@ import (
 func busyScene() *scene {
 	begun := time.Unix(1795382220, 0)
 	s := &scene{name: "releaseetcd.elephant.example.org", since: 83*time.Second + 400*time.Millisecond, begun: begun, view: &clusterview.View{}}
-	for n, a := range acts(3, "3.6", "3.7", false) {
-		o := outcome{title: a.title}
+	for n, a := range new(play).program(3, "3.6", "3.7", false) {
+		o := acts.Outcome{Title: a.Title}
 		if n < 5 {
-			o = outcome{title: a.title, begun: begun, healthy: 12340 * time.Millisecond, right: 59990 * time.Millisecond, over: true, written: rig.Progress{Lap: 1510 * time.Millisecond}}
+			o = acts.Outcome{Title: a.Title, Begun: begun, Healthy: 12340 * time.Millisecond, Right: 59990 * time.Millisecond, Over: true, Gap: 1510 * time.Millisecond}
 		}
 		s.outcomes = append(s.outcomes, o)
 	}
-	s.outcomes[5].begun, s.outcomes[5].wrong = time.Now(), "i-0362259904816818c: lists member 312476c15f0413cf (i-05de186dcba779207) that is no instance of the group"
+	s.outcomes[5].Begun, s.outcomes[5].Wrong = time.Now(), "i-0362259904816818c: lists member 312476c15f0413cf (i-05de186dcba779207) that is no instance of the group"
 	for n := range 7 {
 		i := clusterview.Instance{ID: fmt.Sprintf("i-0%d6225990481681%d", n, n), Address: fmt.Sprintf("127.211.254.%d", 200+n), State: "running"}
 		i.Etcd = clusterview.Etcd{ClusterID: 1, MemberID: uint64(n + 1), Leader: 1, Version: "3.7.3", Learner: n == 4}

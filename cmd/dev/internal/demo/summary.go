@@ -8,19 +8,7 @@ import (
 
 // summarize prints the results of the acts and checks.
 func (p *play) summarize(out io.Writer, checks []check, failure error) {
-	outcomes := p.outcomesNow()
-	fmt.Fprintf(out, "\n%-49s %9s %9s %10s\n", "", "healthy", "DNS", "write gap")
-	for _, o := range outcomes {
-		healthy, right, longest := "-", "-", "-"
-		if o.healthy > 0 {
-			healthy = seconds(o.healthy)
-		}
-		if o.over {
-			right, longest = seconds(o.right), gap(o.written.Lap)
-		}
-		fmt.Fprintf(out, "%-49s %9s %9s %10s\n", o.title, healthy, right, longest)
-	}
-	fmt.Fprintln(out)
+	fmt.Fprintf(out, "\n%s\n", p.Table())
 	failed := 0
 	for _, c := range checks {
 		if c.err == nil {

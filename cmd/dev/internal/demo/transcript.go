@@ -8,13 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 )
 
 // transcript prints the demo as lines, each with the time since the start.
 type transcript struct {
 	out       io.Writer
-	printed   []outcome
+	printed   []acts.Outcome
 	decisions int
 }
 
@@ -43,20 +44,20 @@ type event struct {
 
 // print prints new events: started acts, decisions and completed acts.
 func (t *transcript) print(p *play) error {
-	outcomes, decisions := p.outcomesNow(), p.rig.Decisions()
+	outcomes, decisions := p.Outcomes(), p.rig.Decisions()
 	var events []event
 	for n, o := range outcomes {
-		var before outcome
+		var before acts.Outcome
 		if n < len(t.printed) {
 			before = t.printed[n]
 		}
 		name := fmt.Sprintf("act %d of %d", n+1, len(outcomes))
-		if before.begun.IsZero() && !o.begun.IsZero() {
-			events = append(events, event{o.begun, name + ": " + o.title})
+		if before.Begun.IsZero() && !o.Begun.IsZero() {
+			events = append(events, event{o.Begun, name + ": " + o.Title})
 		}
-		if o.over && !before.over {
-			events = append(events, event{o.begun.Add(o.right), fmt.Sprintf("%s completed: cluster healthy after %s, DNS up to date after %s, longest time without a write %s",
-				name, seconds(o.healthy), seconds(o.right), gap(o.written.Lap))})
+		if o.Over && !before.Over {
+			events = append(events, event{o.Begun.Add(o.Right), fmt.Sprintf("%s completed: cluster healthy after %s, DNS up to date after %s, longest time without a write %s",
+				name, acts.Seconds(o.Healthy), acts.Seconds(o.Right), acts.Gap(o.Gap))})
 		}
 	}
 	for _, d := range decisions[t.decisions:] {
@@ -96,17 +97,4 @@ func short(id string) string { return id[:min(len(id), 10)] }
 func clock(d time.Duration) string {
 	tenths := max(0, d).Milliseconds() / 100
 	return fmt.Sprintf("%02d:%02d.%d", tenths/600, tenths/10%60, tenths%10)
-}
-
-func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
-
-// gap formats the longest time without a write.
-func gap(d time.Duration) string {
-	switch {
-	case d < time.Millisecond: // the clients have ended
-		return "-"
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	}
-	return seconds(d)
 }
