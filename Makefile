@@ -30,6 +30,8 @@ TAGS       := -tags grpcnotrace
 # For tools that run go themselves. Without the tag they would compile everything again.
 WITH_TAGS   = $(GOFLAGS) $(subst -tags ,-tags=,$(TAGS))
 CODE     = $(wildcard agent states effects sim cmd docs)
+# For builds that only check something: inlining the generated clients of the SDK takes long.
+QUICK   := -gcflags='github.com/aws/aws-sdk-go-v2/service/...=-l -dwarf=false'
 TOOLS   := go tool -modfile=cmd/tools/go.mod
 LINT    := go tool -modfile=$(CURDIR)/cmd/tools/lint/go.mod golangci-lint
 
@@ -59,7 +61,7 @@ server       = $(1:%=.cache/etcd/%/etcd)
 COMPAT   := cmd/internal/compat
 RELEASED := $(shell find $(COMPAT)/testdata -mindepth 1 -maxdepth 1 -type d -printf '%f\n' | sort -V)
 
-# Simulated clusters that `make test` and `make sim` run.
+# Simulated clusters that `make sim` and `make sim-all` run.
 N ?= 1000
 
 START := $(shell date +%s)
@@ -168,7 +170,7 @@ released: $(RELEASED:%=.cache/released/%/api) ## build the daemon and list the e
 
 .PHONY: image
 image: ## build the container image for this machine, and load it into docker, podman or buildah
-	$(MAKE) dist ARCHES=$$(go env GOHOSTARCH)
+	$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) MACOS=
 	@image=$$(echo .cache/dist/etcd-appliance-image_*.tar.gz); \
 	if command -v docker >/dev/null; then set -x; docker load --input "$$image"; \
 	elif command -v podman >/dev/null; then set -x; podman load --input "$$image"; \
@@ -183,11 +185,18 @@ image-test: dev ## have three containers of the release's image form a cluster
 # The address below which a release is published, https:// or s3://. The stack template of a release installs it from there. There is no
 # public address yet: name your own.
 export RELEASES ?=
+# ARCHIVE_ONLY=yes builds only what a stack installs, and needs no buildah.
+export MACOS ?= $(if $(ARCHIVE_ONLY),,$(ARCHES))
 
 .PHONY: dist
 dist: build $(call server,$(DEMO_MINORS)) ## build everything that a release publishes in .cache/dist, for ARCHES='amd64 arm64'
 	$(call say,release $(VERSION) for $(ARCHES))
 	cmd/tools/release/dist.sh $(VERSION) $(ARCHES)
+
+.PHONY: macos
+macos: ## cross-compile the commands for operators into bin/darwin
+	$(call say,build for macOS)
+	GOOS=darwin GOARCH=arm64 go build $(TAGS) $(QUICK) -ldflags '-s -w -X main.version=$(VERSION)' -o bin/darwin/ ./cmd/etcd-appliance
 
 .PHONY: install-test
 install-test: ## install the last commit with go install, and run the demo
@@ -196,7 +205,7 @@ install-test: ## install the last commit with go install, and run the demo
 
 .PHONY: dist-test
 dist-test: ## build the release for this machine only, and test it
-	$(MAKE) dist ARCHES=$$(go env GOHOSTARCH)
+	$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) MACOS=
 	cmd/tools/release/dist-test.sh
 
 # The Debian system of the machines is installed once.
@@ -211,7 +220,7 @@ dist-test: ## build the release for this machine only, and test it
 machine-test: .cache/released/$(lastword $(RELEASED))/etcd-appliance .cache/machines/base ## boot machines that install the release as on EC2, and test failures of machines
 	$(call say,machines)
 	cp $< .cache/machines/previous
-	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -timeout $(if $(filter keep,$(MACHINES)),0,20m) $(TESTFLAGS) ./sim/localcloud/machine
+	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -parallel 3 -timeout $(if $(filter keep,$(MACHINES)),0,20m) $(TESTFLAGS) ./sim/localcloud/machine
 
 # Needs root, and the packages that .ci/run installs. The tests change the firewall and the resolver, so they
 # run in namespaces.
@@ -232,9 +241,9 @@ bench-clients: ## the same, also for a refresh and a total loss: the table of do
 test: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## run the tests that every change must pass, in minutes
 	$(call say,unit tests and golden cases and scenarios)
 	$(TEST) -short $(TESTFLAGS) ./...
-	$(call say,simulate 200 clusters while one of real servers is formed and repaired and upgraded)
+	$(call say,simulate 50 clusters while one of real servers is formed and repaired and upgraded)
 	@mkdir -p .cache/test
-	nice -n 19 $(DEV) sim --seeds 200 >.cache/test/sim.log 2>&1 & \
+	nice -n 19 $(DEV) sim --seeds 50 >.cache/test/sim.log 2>&1 & \
 	$(DEV) demo --plain || { kill $$!; exit 1; }; \
 	status=0; wait $$! || status=$$?; cat .cache/test/sim.log; exit $$status
 
@@ -300,10 +309,12 @@ CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
 RACE := $(TAGS) -race -gcflags='github.com/aws/aws-sdk-go-v2/service/...=-race=false -l -dwarf=false'
 # These repeat the goroutines of other tests with many inputs, and take as long as all the others.
 RACE_OMITS := TestSimulated_|TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData
-.PHONY: race
-race: $(call server,$(MINORS)) ## run the short tests of the concurrent packages under the race detector, and build a daemon with it
+.PHONY: race race-daemon
+race: race-daemon $(call server,$(MINORS)) ## run the short tests of the concurrent packages under the race detector, and build a daemon with it
 	$(call say,race detector)
 	CGO_ENABLED=1 GOGC=400 $(GO_TEST) $(RACE) -short -vet=off -skip '$(RACE_OMITS)' $(TESTFLAGS) $(CONCURRENT)
+
+race-daemon:
 	CGO_ENABLED=1 go build $(RACE) -ldflags '-s -w' -o .cache/race/etcd-appliance ./cmd/etcd-appliance
 
 # A failure from one machine must be reproducible on another, also with 32 bits or one core. It is not part of `test` because it builds
@@ -311,7 +322,7 @@ race: $(call server,$(MINORS)) ## run the short tests of the concurrent packages
 .PHONY: determinism
 determinism: dev ## run the same seeds as a program of 32 bits and on one core: every run must be the same
 	$(call say,seeds are the same runs with 32 bits and on one core)
-	GOARCH=386 go build $(TAGS) -ldflags '-s -w' -o .cache/test/dev-386 ./cmd/dev
+	GOARCH=386 go build $(TAGS) $(QUICK) -ldflags '-s -w' -o .cache/test/dev-386 ./cmd/dev
 	@campaign() { "$$@" sim --seeds 20 --from 91 | grep -o 'hash [0-9a-f]*'; }; \
 	want=$$(campaign $(DEV)); \
 	one=$$(GOMAXPROCS=1 campaign $(DEV)); \

@@ -20,7 +20,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
-	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
@@ -158,7 +157,7 @@ func (f *certificateFlags) create(ctx context.Context, c *config.Config, out io.
 		address, _ = f.issuer()
 	} else if here, err := authority.Read(c.TLS.Clients.Cert); err == nil && len(here.DNSNames) > 0 {
 		address = here.DNSNames[len(here.DNSNames)-1] // of the cluster: see who in internal/instance
-	} else if c.ClusterName != "" && c.HostedZone != "" && !effects.IsZoneID(c.HostedZone) {
+	} else if c.ClusterName != "" && c.HostedZone != "" && operator.NameZone(ctx, c) == nil {
 		address = c.ClusterName + "." + strings.TrimSuffix(c.HostedZone, ".")
 	}
 	fmt.Fprintf(out, `# %[1]s.pem is valid until %[2]s UTC. Run the command again before that.

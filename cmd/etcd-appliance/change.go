@@ -42,7 +42,7 @@ func (f *changeFlags) start(cmd *cobra.Command, check func(*config.Config) error
 		err = operator.FindGroup(cmd.Context(), &c)
 	}
 	if err == nil && c.Group == "" {
-		err = cli.WithHint(errors.New("the auto-scaling group is not given"), "name it with --group")
+		err = cli.WithHint(errors.New("the auto-scaling group is not given"), "name it with --group, or the cluster with --stack")
 	}
 	if err == nil {
 		err = check(&c)

@@ -81,14 +81,15 @@ func connectsEtcdctl(t *testing.T) string {
 	return ""
 }
 
-var awsAction = regexp.MustCompile(`"(autoscaling|ec2|route53|s3):(\w+)"`)
+var awsAction = regexp.MustCompile(`"(autoscaling|ec2|logs|route53|s3):(\w+)"`)
 
 // templateRole refuses each call of an instance that the policy of the templates does not permit, as AWS does. It does not look at resources.
 func templateRole(t *testing.T) func(awsfake.Call) awsfake.Fault {
 	t.Helper()
 	permitted := map[string]bool{"s3:ListObjectsV2": true, "s3:HeadObject": true, "s3:CreateMultipartUpload": true, "s3:UploadPart": true, "s3:CompleteMultipartUpload": true}
 	for _, zone := range []string{"", "--hosted-zone-id=Z3M3LMPEXAMPLE"} { // the stack knows the ID of its zone
-		args := []string{"template", "iam-policy", "--cluster-name=releaseetcd", "--hosted-zone=elephant.example.org", "--archive=s3://backups/releaseetcd"}
+		args := []string{"template", "iam-policy", "--cluster-name=releaseetcd", "--hosted-zone=elephant.example.org", "--archive=s3://backups/releaseetcd",
+			"--log-group=/etcd-appliance/releaseetcd"}
 		policy, err := exec.CommandContext(t.Context(), rigtest.Daemon(t), append(args, strings.Fields(zone)...)...).Output()
 		if err != nil {
 			t.Fatal(err)

@@ -125,7 +125,7 @@ func openMachine(ctx context.Context, t *testing.T, r *rig.Rig, on *clusterview.
 	settings := []string{ // as the stack writes them
 		"ETCD_APPLIANCE_CLUSTER_NAME=releaseetcd", "ETCD_APPLIANCE_HOSTED_ZONE=" + strings.TrimPrefix(*zones.HostedZones[0].Id, "/hostedzone/"),
 		"ETCD_APPLIANCE_ETCD_VERSION=" + r.Options().EtcdVersion, "ETCD_APPLIANCE_ARCHIVE=s3://backups/releaseetcd",
-		"ETCD_APPLIANCE_STATUS_ADDRESS=" + rig.StatusAddress(on),
+		"ETCD_APPLIANCE_STATUS_ADDRESS=" + rig.StatusAddress(on), "ETCD_APPLIANCE_LOG_GROUP=" + r.LogGroup(),
 	}
 	if r.Options().Authority {
 		settings = append(settings, "ETCD_APPLIANCE_AUTHORITY_KEY="+rig.AuthorityKey)

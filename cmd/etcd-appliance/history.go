@@ -89,7 +89,8 @@ func printChanges(cmd *cobra.Command, store *archive.Bucket, cluster string, sin
 		if end.Before(since) && i < len(histories)-1 {
 			continue
 		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "cluster %s in %s, archived up to revision %d of %s UTC\n", h.Folder, operator.URL(store), last, operator.UTC(end))
+		fmt.Fprintf(cmd.ErrOrStderr(), "cluster %s in %s, archived up to revision %d of %s UTC, %s\n",
+			h.Folder, operator.URL(store), last, operator.UTC(end), operator.Ago(end))
 		err := archive.Changes(cmd.Context(), store, h.ID(), since, show)
 		if clearLine(); err != nil {
 			return err

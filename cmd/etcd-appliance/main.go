@@ -21,29 +21,14 @@ func newRootCommand() *cobra.Command {
 		Version: version,
 		Long: `etcd-appliance runs etcd on the instances of an EC2 auto-scaling group, as one
 cluster that forms, repairs and publishes itself.`,
-		Example: "  $ etcd-appliance run --hosted-zone elephant.example.org",
-	},
-		newRunCommand(),
-		newStatusCommand(),
-		newSlowCommand(),
-		newPreflightCommand(),
-		newRollCommand(),
-		newSecureCommand(),
-		newRekeyCommand(),
-		newUnlockCommand(),
-		newCACommand(),
-		newCertCommand(),
-		newAllowCommand(),
-		newArchiveCommand(),
-		newRecoverCommand(),
-		newRestoreCommand(),
-		newHistoryCommand(),
-		newRevertCommand(),
-		newKeptCommand(),
-		newTemplateCommand(),
-		newVersionCommand(),
-		newManCommand(),
-	)
+		Example: "  $ etcd-appliance status --stack releaseetcd",
+	})
+	task := func(title string, commands ...*cobra.Command) { cli.AddTask(root, title, forOperators(commands...)...) }
+	task("Check a cluster", newStatusCommand(), newEventsCommand(), newSlowCommand(), newDrillCommand())
+	task("Bring data back", newHistoryCommand(), newRevertCommand(), newRestoreCommand(), newRecoverCommand(), newArchiveCommand(), newKeptCommand())
+	task("Upgrade", newPreflightCommand(), newRollCommand(), newUnlockCommand())
+	task("Grant access", newCertCommand(), newAllowCommand(), newCACommand(), newSecureCommand(), newRekeyCommand())
+	cli.AddTask(root, "Install", newTemplateCommand(), newRunCommand(), newVersionCommand(), newManCommand())
 	root.PersistentPreRun = inherit
 	for _, name := range []string{"demo", "cloud", "sim", "bench", "diagram"} {
 		root.AddCommand(newMovedCommand(name))

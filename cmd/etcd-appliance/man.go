@@ -66,7 +66,7 @@ and /usr/share/doc/etcd\-appliance.
 	return err
 }
 
-// manualOf writes a command, its flags and its subcommands. For run it copies the help page, which is written by hand.
+// manualOf writes a command, its flags and its subcommands. For run it copies the help page, which has sections.
 func manualOf(b *strings.Builder, c *cobra.Command) {
 	fmt.Fprintf(b, ".SS %s\n", roff(strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ")))
 	if c.Name() == "run" {

@@ -43,7 +43,7 @@ func newRollCommand() *cobra.Command {
 	var f rollFlags
 	cmd := &cobra.Command{
 		Use:   "roll",
-		Short: "upgrade a whole cluster to another minor version, one instance after the other",
+		Short: "upgrade a cluster to another minor version, one member at a time",
 		Long: `Upgrade every member of a cluster to another minor version of etcd, and wait until the
 cluster is healthy.
 
@@ -54,16 +54,17 @@ template must then have the new version.
 
 Before each termination, and at the end, every instance of the group must be a healthy
 voter of one cluster, the upgrade lock must be free, and DNS and the claim must be
-correct. The command stops at the first problem and prints it. You can also stop it with
-Ctrl-C. To continue, run the same command again.
+correct. The command stops at the first problem and prints it. Ctrl-C ends only the
+command: the daemons complete an upgrade in place. To continue with --replace, run the
+same command again.
 
 It needs permissions to describe the group and its instances, and to set the tags of the
 group or to terminate its instances; with --bucket also to read the bucket. It also needs
 a name server that knows the hosted zone, and access to the client ports. On an instance
 of the cluster, it needs no other flag than --to.`,
 		Example: "  etcd-appliance roll --to 3.7\n" +
-			"  etcd-appliance roll --group releaseetcd --hosted-zone elephant.example.org --to 3.7\n" +
-			"  etcd-appliance roll --group releaseetcd --hosted-zone elephant.example.org --to 3.7 --replace",
+			"  etcd-appliance roll --stack releaseetcd --to 3.7\n" +
+			"  etcd-appliance roll --stack releaseetcd --to 3.7 --replace",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := f.cluster(cmd.Context(), cmd.Flags())
@@ -116,7 +117,7 @@ func (f *rollFlags) cluster(ctx context.Context, flags *pflag.FlagSet) (config.C
 	case err != nil:
 		return c, err
 	case c.Group == "":
-		return c, cli.WithHint(errors.New("the auto-scaling group is not given"), "name it with --group")
+		return c, cli.WithHint(errors.New("the auto-scaling group is not given"), "name it with --group, or the cluster with --stack")
 	case c.HostedZone == "" && c.Bucket == "":
 		return c, cli.WithHint(errors.New("neither a hosted zone nor a bucket is given"), "name the one that holds the cluster's claim with --hosted-zone or --bucket")
 	}
@@ -163,6 +164,8 @@ func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out
 	}
 	begun := time.Now()
 	switch err := roll.Run(ctx, o); {
+	case ctx.Err() != nil && !f.replace:
+		return cli.WithHint(errors.New("interrupted: once the tag of the group is set, the daemons complete the upgrade"), "to watch it, run the same command again")
 	case ctx.Err() != nil:
 		return cli.WithHint(errors.New("interrupted: the daemons finish the step that they have started"), "to continue, run the same command again")
 	case err != nil:

@@ -95,7 +95,7 @@ func (s *securer) run(ctx context.Context, yes bool, in io.Reader) error {
 	s.inspect = func(_ context.Context, m *states.Member) string { return m.Encryption.String() }
 	members, err := s.look(ctx)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("read the member list: %w", err), "name a running member with --endpoints")
+		return cli.WithHint(fmt.Errorf("read the member list: %w", err), "a cluster that accepts only TLS needs no secure; otherwise name a running member with --endpoints")
 	}
 	least := leastEncryption(members)
 	if s.target == states.Encrypted && least < states.PeersEncrypted {

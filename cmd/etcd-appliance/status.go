@@ -38,13 +38,23 @@ DNS, and the last decisions with their reasons. The command also asks the daemon
 other instances, if it can reach them (by default they listen only on loopback), and
 members whose health no daemon knows. It changes nothing.
 
+With --stack it reads what the daemons have sent to CloudWatch, and shows how old that
+is. It needs no route to the instances then.
+
 The exit code is 1 if the cluster has a problem, or if the daemon does not respond.`,
-		Example: "  etcd-appliance status --watch\n  etcd-appliance status --json --status-address 10.0.0.11:2381",
+		Example: "  etcd-appliance status --stack releaseetcd --watch\n  etcd-appliance status --json --status-address 10.0.0.11:2381",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := daemon.Read(cmd.Flags())
 			if err != nil {
 				return cli.UsageError(err)
+			}
+			show := showStatus
+			if watch {
+				show = watchStatus
+			}
+			if operator.Remote() != nil && !live {
+				return show(cmd.Context(), remoteSurvey(&c), cmd.OutOrStdout(), asJSON)
 			}
 			address, err := statusAddress(&c)
 			if err != nil {
@@ -63,10 +73,7 @@ The exit code is 1 if the cluster has a problem, or if the daemon does not respo
 				Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, // without a proxy
 				Etcd:   etcd, Limit: 2 * time.Second,
 			}
-			if watch {
-				return watchStatus(cmd.Context(), s, address, cmd.OutOrStdout(), asJSON)
-			}
-			return showStatus(cmd.Context(), s, address, cmd.OutOrStdout(), asJSON)
+			return show(cmd.Context(), localSurvey(s, address), cmd.OutOrStdout(), asJSON)
 		},
 	}
 	daemon.AddSettings(cmd.Flags(), []config.Usage{
@@ -128,11 +135,44 @@ func askAlive(ctx context.Context, address string) error {
 
 var errNotHealthy = errors.New("the cluster is not healthy")
 
-func showStatus(ctx context.Context, s *status.Surveyor, address string, out io.Writer, asJSON bool) error {
-	v, err := s.Survey(ctx, address)
+// surveyor reads the state of the cluster.
+type surveyor func(context.Context) (*status.Survey, error)
+
+func localSurvey(s *status.Surveyor, address string) surveyor {
+	return func(ctx context.Context) (*status.Survey, error) {
+		v, err := s.Survey(ctx, address)
+		if err != nil {
+			return nil, cli.WithHint(fmt.Errorf("cannot read the status of the daemon at %s: %w", address, err),
+				"check that it runs on this instance (systemctl status etcd-appliance), or name another address with --status-address; on other machines use --stack")
+		}
+		return v, nil
+	}
+}
+
+func remoteSurvey(c *config.Config) surveyor {
+	return func(ctx context.Context) (*status.Survey, error) {
+		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+		defer cancel()
+		group, err := openLogGroup(ctx, c)
+		if err != nil {
+			return nil, explainLog(err)
+		}
+		sent, err := group.Statuses(ctx)
+		if err != nil {
+			return nil, explainLog(err)
+		}
+		stack := operator.Remote()
+		if err := stack.Refresh(ctx); err != nil {
+			return nil, err
+		}
+		return status.Remote(sent, stack.Runs, time.Now()), nil
+	}
+}
+
+func showStatus(ctx context.Context, survey surveyor, out io.Writer, asJSON bool) error {
+	v, err := survey(ctx)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("cannot read the status of the daemon at %s: %w", address, err),
-			"check that it runs on this instance (systemctl status etcd-appliance), or name another address with --status-address")
+		return err
 	}
 	if err := printStatus(out, v, asJSON); err != nil {
 		return err
@@ -156,7 +196,7 @@ func printStatus(out io.Writer, v *status.Survey, asJSON bool) error {
 }
 
 // watchStatus refreshes the status until Ctrl-C, and then returns nil. It also continues while the daemon does not respond.
-func watchStatus(ctx context.Context, s *status.Surveyor, address string, out io.Writer, asJSON bool) error {
+func watchStatus(ctx context.Context, survey surveyor, out io.Writer, asJSON bool) error {
 	clear := ""
 	if file, ok := out.(*os.File); ok && !asJSON && term.IsTerminal(int(file.Fd())) {
 		clear = "\x1b[H\x1b[2J"
@@ -164,14 +204,14 @@ func watchStatus(ctx context.Context, s *status.Surveyor, address string, out io
 	ticks := time.NewTicker(watchStatusEvery)
 	defer ticks.Stop()
 	for {
-		v, err := s.Survey(ctx, address)
+		v, err := survey(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		fmt.Fprint(out, clear)
 		switch {
 		case err != nil:
-			fmt.Fprintf(out, "cannot read the status of the daemon at %s: %v\n", address, err)
+			fmt.Fprintln(out, err)
 		default:
 			if err := printStatus(out, v, asJSON); err != nil {
 				return err

@@ -25,7 +25,7 @@ func newTemplateCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "template",
-		Short: "print templates to install the daemon: CloudFormation, Terraform, senza, Packer, IAM, systemd, cloud-init",
+		Short: "print templates: CloudFormation, Terraform, IAM, systemd and more",
 		Long: `Print a template that installs the daemon, with the values of the flags.
 docs/install.md explains how to use each template.`,
 		Example: "  etcd-appliance template cloudformation -o etcd-cluster.yaml\n" +
@@ -52,6 +52,7 @@ docs/install.md explains how to use each template.`,
 		{"senza", "the same stack as a definition file of senza, for Taupage", nil, func() (string, error) { return templates.Senza(), nil }},
 		{"packer", "machine image that contains the release, so that instances start faster", nil, func() (string, error) { return templates.Packer(), nil }},
 		{"image-builder", "stack with which EC2 Image Builder creates the same image", nil, func() (string, error) { return templates.ImageBuilder(), nil }},
+		{"drill-host", "stack with an instance on which to run etcd-appliance drill", nil, func() (string, error) { return templates.DrillHost(), nil }},
 		{"iam-policy", "permissions that the daemon needs", policyFlags, func() (string, error) { return templates.IAMPolicy(v), nil }},
 		{"key-policy", "policy of the KMS key that signs the cluster's certificates", keyPolicyFlags, func() (string, error) { return templates.KeyPolicy(v), nil }},
 		{"systemd", "hardened unit of the daemon", unitFlags, func() (string, error) { return templates.Unit(v), nil }},
@@ -115,6 +116,7 @@ func clusterFlags(fs *pflag.FlagSet, v *templates.Values) {
 	templateFlag(fs, &v.HostedZoneID, "hosted-zone-id", "", "ID of the zone, for narrower permissions and one request less", config.Optional(parseZoneID))
 	templateFlag(fs, &v.Bucket, "bucket", "", "S3 bucket of the claim (default: the claim is in the zone)", config.Optional(config.ParseBucket))
 	templateFlag(fs, &v.ArchiveURL, "archive", "", "S3 location of the archive, such as s3://my-backups/releaseetcd (default: no archive)", config.Optional(config.ParseArchive))
+	templateFlag(fs, &v.LogGroup, "log-group", "", "log group in CloudWatch, such as /etcd-appliance/releaseetcd (default: none)", config.Optional(config.ParseLogGroup))
 	templateFlag(fs, &v.RestoreFrom, "restore-from", "", "archive with whose data a new cluster starts, or none", config.Optional(config.ParseRestoreFrom))
 }
 

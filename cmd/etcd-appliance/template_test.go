@@ -191,12 +191,15 @@ func TestTemplate_StackHasReleaseArchiveAndKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, text, _ := template(t, "cloudformation", "--release", "s3://releases/x.tar.gz", "--sha256", strings.Repeat("0", 64))
-	_, err = stack.Create(t.Context(), settings, "releaseetcd", text, map[string]string{
+	created, err := stack.Create(t.Context(), settings, "releaseetcd", text, map[string]string{
 		"StackVersion": "releaseetcd", "HostedZone": "elephant.example.org",
 		"VpcId": "vpc-1", "Subnets": "subnet-1", "ClientCidr": "10.0.0.0/16",
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if err := created.Update(t.Context(), map[string]string{"StackVersion": "other"}); err == nil || !strings.Contains(err.Error(), "StackVersionMustNotChange") {
+		t.Errorf("an update with another name: %v", err)
 	}
 	var data string
 	cloud.Do(func(c *awsfake.Cloud) { data, _ = c.IMDS(c.Instances()[0].ID).Get("user-data") })

@@ -101,13 +101,12 @@ func NewRoot(root *cobra.Command, commands ...*cobra.Command) *cobra.Command {
 		return UsageError(errors.New("no command given"))
 	}
 	root.SetFlagErrorFunc(flagError)
-	usual := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if cmd == root {
 			printCommands(cmd.OutOrStdout(), cmd)
 			return
 		}
-		usual(cmd, args)
+		printHelp(cmd.OutOrStdout(), cmd)
 	})
 	root.AddCommand(commands...)
 	return root
@@ -122,16 +121,6 @@ func addCompletion(root *cobra.Command) {
 			c.Short = "print completions for bash, zsh, fish or powershell"
 		}
 	}
-}
-
-func printCommands(w io.Writer, root *cobra.Command) {
-	fmt.Fprintf(w, "%s\n\nUsage: %s COMMAND [flags]\n\n", root.Long, root.Name())
-	for _, c := range root.Commands() {
-		if c.IsAvailableCommand() && c.Name() != "help" {
-			fmt.Fprintf(w, "  %-10s %s\n", c.Name(), c.Short)
-		}
-	}
-	fmt.Fprintf(w, "\n%s COMMAND --help describes a command.\n\nExample:\n%s\n", root.Name(), root.Example)
 }
 
 func unknownCommand(root *cobra.Command, args []string) error {

@@ -14,7 +14,7 @@ import (
 )
 
 // Config is the configuration of the daemon. [Loader] fills it from flags, environment, file and defaults. The flags,
-// their defaults and the accepted values are in flags.go, and the help page is in help.go.
+// their defaults and their help are in settings.go, and the accepted values in flags.go.
 type Config struct {
 	// ClusterName is the first label of the cluster's DNS names and part of its bootstrap token. Empty: the name of the
 	// auto-scaling group, which must pass [ParseClusterName] too.
@@ -79,6 +79,8 @@ type Config struct {
 
 	// Archive is where the cluster is archived, as s3://bucket/prefix. Empty: no archive.
 	Archive string
+	// ArchiveKey is the KMS key that each write to the archive names. Empty: the bucket's default encryption.
+	ArchiveKey string
 	// RestoreFrom is the archive with whose data a group without a claim starts, or "none".
 	RestoreFrom string
 	// ArchiveInterval is the maximum time until a change is archived. Default 5 s.
@@ -105,6 +107,10 @@ type Config struct {
 	LogFormat string
 	// LogLevel is trace, debug, info, warn or error. Default info.
 	LogLevel string
+	// LogGroup gets the log, the events, the status and the metrics. Empty: nothing goes to CloudWatch.
+	LogGroup string
+	// SignalStack is the CloudFormation stack that waits for the cluster. Default none.
+	SignalStack string
 	// ConfigFile is the YAML file that was read. Default none.
 	ConfigFile string
 

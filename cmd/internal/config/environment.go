@@ -131,11 +131,7 @@ func rightSpelling(text string) string {
 // Inherit gives a command the other variables of the daemon, such as AWS_REGION and HTTPS_PROXY: a shell does not have them. Those of the
 // shell have precedence. It returns what is wrong with the environment file.
 func Inherit(flags *pflag.FlagSet) (remarks []string) {
-	path := environmentFile
-	if f := flags.Lookup("environment-file"); f != nil {
-		path = f.Value.String()
-	}
-	file, err := readEnvironment(path)
+	file, err := readEnvironment(fileOf(flags))
 	if err != nil {
 		return nil // a command that needs the settings returns the error
 	}
@@ -175,7 +171,7 @@ const ownPrefix = "ETCD_APPLIANCE_"
 // isSetting reports whether the daemon has a setting for a variable, unless it is for another program.
 func isSetting(variable string) bool {
 	name, own := strings.CutPrefix(variable, ownPrefix)
-	return !own || Flags(&Config{}).Lookup(strings.ToLower(strings.ReplaceAll(name, "_", "-"))) != nil
+	return !own || variable == StackVariable || Flags(&Config{}).Lookup(strings.ToLower(strings.ReplaceAll(name, "_", "-"))) != nil
 }
 
 func noSetting(variable string) string {

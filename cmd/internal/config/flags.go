@@ -49,69 +49,6 @@ func (s *setting) String() string { return strings.Join(s.texts, " ") }
 
 func (s *setting) Type() string { return "value" }
 
-// Flags returns the flags of c, and sets c to the defaults.
-func Flags(c *Config) *pflag.FlagSet {
-	fs := pflag.NewFlagSet("config", pflag.ContinueOnError)
-	fs.SortFlags = false
-
-	AddSetting(fs, "cluster-name", &c.ClusterName, "", Optional(ParseClusterName))
-	AddSetting(fs, "group", &c.Group, "", Optional(ParseGroup))
-	AddSetting(fs, "hosted-zone", &c.HostedZone, "", Optional(ParseZone))
-	AddSetting(fs, "bucket", &c.Bucket, "", Optional(ParseBucket))
-	AddSetting(fs, "archive", &c.Archive, "", Optional(ParseArchive))
-	AddSetting(fs, "restore-from", &c.RestoreFrom, "", Optional(ParseRestoreFrom)).Hidden = true
-	AddSetting(fs, "archive-interval", &c.ArchiveInterval, "5s", ParseDuration).Hidden = true
-	AddSetting(fs, "compact-after", &c.CompactAfter, "1h", parseAge).Hidden = true
-	AddSetting(fs, "on-total-loss", &c.OnTotalLoss, "halt", OneOf(states.HaltOnTotalLoss, states.NewOnTotalLoss, states.RestoreOnTotalLoss))
-
-	fs.Var(&setting{set: func(text string) error {
-		minor, exact, err := ParseVersion(text)
-		if err == nil {
-			c.EtcdVersion, c.EtcdExact = minor, exact
-		}
-		return err
-	}}, "etcd-version", "")
-	AddSetting(fs, "etcd-version-prev", &c.EtcdVersionPrev, "", Optional(ParseMinor))
-	AddSetting(fs, "etcd-dir", &c.EtcdDir, "/opt/etcd", ParsePath)
-	AddSetting(fs, "data-dir", &c.DataDir, "/var/lib/etcd-appliance", ParsePath)
-	fs.Var(&setting{many: true, set: func(text string) error {
-		args, err := parseEtcdArgs(text)
-		if err == nil {
-			c.EtcdArgs = append(c.EtcdArgs, args...)
-		}
-		return err
-	}}, "etcd-arg", "")
-
-	AddSetting(fs, "config", &c.ConfigFile, "", Optional(ParsePath))
-	AddSetting(fs, "dry-run", &c.DryRun, "false", parseBool).NoOptDefVal = "true"
-	AddSetting(fs, "status-address", &c.StatusAddress, "127.0.0.1:2381", parseStatusAddress)
-	AddSetting(fs, "log-format", &c.LogFormat, "auto", OneOf("json", "console", "auto"))
-	AddSetting(fs, "log-level", &c.LogLevel, "info", OneOf("trace", "debug", "info", "warn", "error"))
-
-	// Rarely used: only --help-all shows them.
-	AddSetting(fs, "active-regions", &c.ActiveRegions, "", Optional(parseRegions)).Hidden = true
-	AddSetting(fs, "address", &c.Address, PrivateAddress, OneOf(PrivateAddress, PublicAddress)).Hidden = true
-	AddSetting(fs, "peer-security-group", &c.PeerSecurityGroup, "", Optional(parseSecurityGroup)).Hidden = true
-	AddSetting(fs, "client-port", &c.ClientPort, "2379", ParsePort).Hidden = true
-	AddSetting(fs, "peer-port", &c.PeerPort, "2380", ParsePort).Hidden = true
-	AddSetting(fs, "snapshot-count", &c.SnapshotCount, "5000", ParseCount).Hidden = true
-	AddSetting(fs, "tag-interval", &c.TagInterval, "5m", ParseDuration).Hidden = true
-	AddSetting(fs, "launching-hook", &c.LaunchingHook, "etcd-appliance-launching", parseHook).Hidden = true
-	AddSetting(fs, "terminating-hook", &c.TerminatingHook, "etcd-appliance-terminating", parseHook).Hidden = true
-	AddSetting(fs, "on-quorum-loss", &c.OnQuorumLoss, WaitOnQuorumLoss, OneOf(WaitOnQuorumLoss, RecoverOnQuorumLoss)).Hidden = true
-	AddSetting(fs, "recover-after", &c.RecoverAfter, "5m", ParseDuration).Hidden = true
-	AddSetting(fs, "replace-unhealthy-after", &c.ReplaceUnhealthyAfter, "0s", ParseWait).Hidden = true
-	AddSetting(fs, "dns-ttl", &c.DNSTTL, "60s", ParseDuration).Hidden = true
-	AddSetting(fs, "dns-propagation", &c.DNSPropagation, "60s", parseDelay).Hidden = true
-	AddSetting(fs, "health-address", &c.HealthAddress, "off", parseStatusAddress).Hidden = true
-	AddSetting(fs, "upgrade-soak", &c.UpgradeSoak, "30s", ParseDuration).Hidden = true
-	AddSetting(fs, "stop-grace", &c.StopGrace, "40s", ParseDuration).Hidden = true
-	passEnv := AddSetting(fs, "pass-etcd-env", &c.PassEtcdEnv, "false", parseBool)
-	passEnv.NoOptDefVal, passEnv.Hidden = "true", true
-	tlsFlags(fs, &c.TLS)
-	return fs
-}
-
 // AddSetting adds a flag for a field. The parser also checks the default.
 func AddSetting[T any](fs *pflag.FlagSet, name string, field *T, byDefault string, parse func(string) (T, error)) *pflag.Flag {
 	s := &setting{set: func(text string) error {
@@ -255,6 +192,14 @@ const hookPattern = `^[A-Za-z0-9\-_/]{0,255}$`
 func parseHook(text string) (string, error) {
 	if !matches(hookPattern, text) {
 		return "", Refuse("is not the name of a lifecycle hook", "give up to 255 of a-z, A-Z, 0-9, hyphen, underscore and slash")
+	}
+	return text, nil
+}
+
+// ParseLogGroup parses the name of a log group (API_CreateLogGroup).
+func ParseLogGroup(text string) (string, error) {
+	if !matches(`^[.\-_/#A-Za-z0-9]+$`, text) || len(text) > 512 {
+		return "", Refuse("is not the name of a log group", "give the name without its ARN, such as /etcd-appliance/releaseetcd")
 	}
 	return text, nil
 }

@@ -100,7 +100,11 @@ func fromFlags(flags *pflag.FlagSet) source {
 		if !flags.Changed(f.Name) {
 			return given{}, false
 		}
-		return given{texts: flags.Lookup(f.Name).Value.(*setting).texts, Source: cli.Source{Where: "flag --" + f.Name, Drop: "leave the flag out"}}, true
+		s, isSetting := flags.Lookup(f.Name).Value.(*setting)
+		if !isSetting { // a command has another flag with this name
+			return given{}, false
+		}
+		return given{texts: s.texts, Source: cli.Source{Where: "flag --" + f.Name, Drop: "leave the flag out"}}, true
 	}
 }
 

@@ -16,7 +16,7 @@ const environmentFile = "/etc/etcd-appliance/environment"
 
 // AddFlags adds --environment-file.
 func (l *Loader) AddFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&l.environmentFile, "environment-file", environmentFile, "file with the settings of the daemon, as variables")
+	flags.StringVar(&l.environmentFile, "environment-file", environmentFile, "`file` with the settings of the daemon, as variables")
 }
 
 // Usage is the name of a setting that a command also accepts as a flag, and its help text.
@@ -27,7 +27,7 @@ func (l *Loader) AddSettings(flags *pflag.FlagSet, settings []Usage) {
 	all := Flags(&Config{})
 	for _, s := range settings {
 		f := all.Lookup(s[0])
-		f.Usage, f.Hidden = s[1], false
+		f.Usage = s[1]
 		flags.AddFlag(f)
 	}
 	l.AddFlags(flags)
@@ -36,12 +36,25 @@ func (l *Loader) AddSettings(flags *pflag.FlagSet, settings []Usage) {
 // Read returns the settings of the daemon as they are written, whether or not it can run with them. If the environment file cannot be read,
 // it returns the other settings and the error.
 func (l *Loader) Read(flags *pflag.FlagSet) (Config, error) {
+	if stack != nil {
+		return stack.read(flags)
+	}
 	file, unreadable := readEnvironment(l.environmentFile)
 	c, err := readConfig(flags, fromEnv(os.LookupEnv, file), file.source)
 	if unreadable != nil {
 		err = unreadable
 	}
 	return c, err
+}
+
+// Of is [Loader.Read] for any command, also one without these flags.
+func Of(flags *pflag.FlagSet) (Config, error) { return (&Loader{fileOf(flags)}).Read(flags) }
+
+func fileOf(flags *pflag.FlagSet) string {
+	if f := flags.Lookup("environment-file"); f != nil {
+		return f.Value.String()
+	}
+	return environmentFile
 }
 
 // Load returns the configuration that 'run' starts with. Each setting comes from the first source that has it: flags, environment, the

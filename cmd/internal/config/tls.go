@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
@@ -42,24 +40,6 @@ type TLS struct {
 	AgentCert, AgentKey string
 	// ServerName is a name in the certificates of all members. Default: each certificate has the address of its member.
 	ServerName string
-}
-
-func tlsFlags(fs *pflag.FlagSet, t *TLS) {
-	path := Optional(ParsePath)
-	AddSetting(fs, "authority-key", &t.AuthorityKey, "", Optional(ParseKey)).Hidden = true
-	AddSetting(fs, "renew-certificates", &t.RenewEvery, "24h", parseRenewal).Hidden = true
-	AddSetting(fs, "certificate-port", &t.CertificatePort, "", Optional(ParsePort)).Hidden = true
-	AddSetting(fs, "cert-file", &t.Clients.Cert, "", path).Hidden = true
-	AddSetting(fs, "key-file", &t.Clients.Key, "", path).Hidden = true
-	AddSetting(fs, "trusted-ca-file", &t.Clients.CA, "", path).Hidden = true
-	auth := AddSetting(fs, "client-cert-auth", &t.ClientCertAuth, "false", parseBool)
-	auth.NoOptDefVal, auth.Hidden = "true", true
-	AddSetting(fs, "peer-cert-file", &t.Peers.Cert, "", path).Hidden = true
-	AddSetting(fs, "peer-key-file", &t.Peers.Key, "", path).Hidden = true
-	AddSetting(fs, "peer-trusted-ca-file", &t.Peers.CA, "", path).Hidden = true
-	AddSetting(fs, "agent-cert-file", &t.AgentCert, "", path).Hidden = true
-	AddSetting(fs, "agent-key-file", &t.AgentKey, "", path).Hidden = true
-	AddSetting(fs, "tls-server-name", &t.ServerName, "", parseText).Hidden = true
 }
 
 // keptByDaemon are the flags whose files the daemon keeps itself if there is an authority key.

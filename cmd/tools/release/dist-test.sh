@@ -13,7 +13,7 @@ fail() {
 }
 
 sha256sum --check --quiet SHA256SUMS
-base=$(basename etcd-appliance_*_"$arch".tar.gz .tar.gz)
+base=$(basename etcd-appliance_*_linux_"$arch".tar.gz .tar.gz)
 version=${base#etcd-appliance_}
 version=${version%_linux_*}
 

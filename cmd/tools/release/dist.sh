@@ -6,7 +6,9 @@
 # the same commit gives the same checksums.
 #
 # RELEASES is the address below which the files will be published, https:// or
-# s3://. The stack template then installs them from there.
+# s3://. The stack template then installs them from there. ARCHIVE_ONLY leaves out
+# the packages and the image. MACOS lists the architectures of the operator
+# commands for macOS.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
@@ -84,7 +86,7 @@ texts() {
 	"$program" template systemd -o "$tree/usr/lib/systemd/system/etcd-appliance.service"
 	install -m 0644 cmd/tools/release/sysusers.conf "$tree/usr/lib/sysusers.d/etcd-appliance.conf"
 	install -m 0644 LICENSE README.md CHANGELOG.md \
-		docs/{alerts,archive,backups,certificates,clients,configuration,dns,group,identity,install,neighbours,old-versions,operations,recovery,regions,reports,roles,security,service,status,upgrading}.md \
+		docs/{alerts,archive,backups,certificates,clients,configuration,dns,drill,group,identity,install,lost-region,monitoring,neighbours,old-versions,operations,recovery,regions,reports,roles,security,service,status,upgrading}.md \
 		"$share/doc/etcd-appliance"
 }
 
@@ -92,10 +94,11 @@ package() {
 	local name=etcd-appliance_${version}_linux_$GOARCH
 	find "$tree" -exec touch --no-dereference --date="@$SOURCE_DATE_EPOCH" {} +
 	tar --sort=name --owner=0 --group=0 --numeric-owner --mode=go-w -C "$(dirname "$tree")" -c "$(basename "$tree")" | gzip -n >"$dist/$name.tar.gz"
+	[ "$GOARCH" != amd64 ] || stack "$name.tar.gz"
+	[ -z "${ARCHIVE_ONLY:-}" ] || return 0
 	export TREE=$tree VERSION=$package_version ARCH=$GOARCH
 	"$tools/nfpm" package --config cmd/tools/release/nfpm.yaml --packager deb --target "$dist/$name.deb" >/dev/null
 	"$tools/nfpm" package --config cmd/tools/release/nfpm.yaml --packager rpm --target "$dist/$name.rpm" >/dev/null
-	[ "$GOARCH" != amd64 ] || stack "$name.tar.gz"
 }
 
 # stack writes the stack template whose defaults are an archive. Its machine image
@@ -103,6 +106,15 @@ package() {
 stack() {
 	bin/etcd-appliance template cloudformation --sha256 "$(sha256sum "$dist/$1" | cut -d' ' -f1)" ${RELEASES:+--release "${RELEASES%/}/$1"} \
 		-o "$dist/etcd-appliance_${version}_cloudformation.yaml"
+}
+
+# macos ARCH packs the program alone: only the commands for operators work there.
+macos() {
+	local top=etcd-appliance-$version
+	GOOS=darwin GOARCH=$1 go build -tags grpcnotrace "${flags[@]}" "-s -w -X main.version=$version" -o "$dist/$top/etcd-appliance" ./cmd/etcd-appliance
+	cp LICENSE "$dist/$top"
+	tar --sort=name --owner=0 --group=0 --numeric-owner --mode=go-w --mtime="@$SOURCE_DATE_EPOCH" --remove-files -C "$dist" -c "$top" |
+		gzip -n >"$dist/etcd-appliance_${version}_darwin_$1.tar.gz"
 }
 
 # The storage driver vfs and chroot also work in a container. Nothing else sees
@@ -129,7 +141,8 @@ image() {
 	gzip -n <"$dist/$GOARCH/image.tar" >"$dist/etcd-appliance-image_${version}_linux_$GOARCH.tar.gz"
 }
 
-command -v buildah >/dev/null || fail 'no buildah, which builds the image: install the Debian package buildah'
+[ -n "${ARCHIVE_ONLY:-}" ] || command -v buildah >/dev/null ||
+	fail 'no buildah, which builds the image: install the Debian package buildah, or add ARCHIVE_ONLY=yes'
 rm -rf "$dist"
 mkdir -p "$dist"
 notes >"$dist/NOTES.md"
@@ -146,9 +159,10 @@ for GOARCH in "$@"; do
 	sbom
 	texts
 	package
-	image
+	[ -n "${ARCHIVE_ONLY:-}" ] || image
 	rm -rf "${dist:?}/$GOARCH"
 done
+for arch in ${MACOS:-}; do macos "$arch"; done
 rm -rf "$dist/images"
 (cd "$dist" && sha256sum -- * >SHA256SUMS)
 ls -l "$dist"

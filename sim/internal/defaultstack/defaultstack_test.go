@@ -17,8 +17,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/stack"
 )
 
-// placeholders match the lines of the template for policies, user data and the release.
-var placeholders = regexp.MustCompile(`(?m)^.*<% .* %>.*\n`)
+// placeholders match the lines of the template for policies, user data and alarms. The others are valid text.
+var placeholders = regexp.MustCompile(`(?m)^ *<% .* %>\n`)
 
 // create creates the stack with its defaults in a cloud whose instances run nothing. It reads the
 // source of the template, because only packages in cmd may import the one that renders it.

@@ -53,6 +53,8 @@ type Cloud struct {
 	base    []string // layers of the root disks, the uppermost first
 	stop    context.CancelFunc
 
+	denied, called sync.Map // sets of [pair]: by group, and by caller
+
 	mu       sync.Mutex
 	machines map[string]*Machine
 	diskless map[string]bool     // groups that launch machines without a volume
@@ -73,7 +75,7 @@ func Start(o Options) (*Cloud, error) {
 	c.Server, err = localcloud.New(localcloud.Options{
 		Listen: apiAddress + ":80", DNS: dnsAddress + ":53", Launcher: c, Warn: o.Warn,
 		Network: &localcloud.Network{Metadata: metadataAddress + ":80", Hosts: map[string]string{".amazonaws.com": apiAddress, archiveHost: apiAddress}},
-		Cloud:   awsfake.Options{LaunchDelay: time.Second, ShutdownDelay: 20 * time.Second},
+		Cloud:   awsfake.Options{LaunchDelay: time.Second, ShutdownDelay: 20 * time.Second, Fault: c.authorize},
 	})
 	if err != nil {
 		return nil, err

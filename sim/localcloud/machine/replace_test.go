@@ -96,7 +96,7 @@ func scalesToZero(t *testing.T, c *cluster) {
 
 // refreshes changes EtcdVersion of the stack, which starts an instance refresh with a new launch template.
 func refreshes(t *testing.T, c *cluster) {
-	before := c.Latest().InService()
+	before, begun := c.Latest().InService(), time.Now()
 	if err := c.stack.Update(t.Context(), map[string]string{"EtcdVersion": "3.7"}); err != nil {
 		t.Fatal(err)
 	}
@@ -109,6 +109,8 @@ func refreshes(t *testing.T, c *cluster) {
 		}
 		return errors.Join(v.Settled(3), v.Run("3.7"))
 	})
+	c.staysSilent(t, begun)
+	c.operate(t, "events --since "+begun.UTC().Format(time.RFC3339), 0, "upgrade from 3.6 to 3.7")
 	refreshes, err := autoscaling.NewFromConfig(cloud.AWS(region)).DescribeInstanceRefreshes(t.Context(), &autoscaling.DescribeInstanceRefreshesInput{AutoScalingGroupName: aws.String(c.group())})
 	if err != nil {
 		t.Fatal(err)

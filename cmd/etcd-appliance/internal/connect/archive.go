@@ -39,7 +39,7 @@ func Archive(ctx context.Context, location string) (*archive.Bucket, error) {
 	if err != nil {
 		return nil, cli.WithHint(err, archive.Unreachable)
 	}
-	return &archive.Bucket{S3: client, Name: bucket, Prefix: prefix}, nil
+	return &archive.Bucket{S3: withKey(client), Name: bucket, Prefix: prefix}, nil
 }
 
 // FormerLocation returns where the first release wrote the archive of a location, if that is elsewhere.

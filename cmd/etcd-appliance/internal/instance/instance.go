@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/agent"
 	"github.com/etcd-appliance/etcd-appliance/agent/daemon"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -30,10 +32,18 @@ import (
 )
 
 // Run runs the daemon. It returns nil when the daemon was asked to stop and etcd has stopped.
-func Run(ctx context.Context, c config.Config, load func() (config.Config, error), version string, log zerolog.Logger) error {
+func Run(ctx context.Context, c config.Config, load func() (config.Config, error), version string, out io.Writer) error {
 	runtime.GOMAXPROCS(1)  // it is mostly idle, and etcd needs the cores; waking a second thread costs more than it saves
 	debug.SetGCPercent(50) // the collector has little to do, and etcd needs the memory
 	c.UseStoredKeys()
+	connect.EncryptArchives(c.ArchiveKey)
+	board := status.NewBoard(version, rules(&c))
+	board.Zone = c.HostedZone
+	log, flush := openLog(&c, board, out)
+	defer flush()
+	for _, warning := range c.Warnings() {
+		log.Warn().Msg(warning)
+	}
 	signals := make(chan os.Signal, 4)
 	asked := ctx // ends with the first stop signal, which may already have arrived
 	if !c.DryRun {
@@ -50,7 +60,6 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		return err
 	}
 	defer func() { _ = unlock() }()
-	board := status.NewBoard(version, rules(&c))
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	keeper := newKeeper(&c, &awsclient.Clients{Called: board.Called})
@@ -90,7 +99,6 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	world := whole.Effects
 	whole.Turned = board.Turned
 	board.Busy = world.Busy
-	board.Zone = c.HostedZone
 	_, board.Port, _ = net.SplitHostPort(c.StatusAddress)
 	board.Others = &status.Surveyor{Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, Etcd: etcd, Limit: time.Second}
 	r := &reloader{load: load, world: world, log: log, dir: c.EtcdDir}
@@ -108,6 +116,9 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 			issueCertificates(watching, &c, clients, log.With().Str("component", "certificates").Logger())
 		})
 	}
+	if c.SignalStack != "" && !c.DryRun {
+		go signalStack(watching, c.SignalStack, board, log)
+	}
 	if !c.DryRun {
 		go listen(watching, asked, signals, inbox, world, r.read)
 	}
@@ -119,6 +130,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 			return fmt.Errorf("store the authority key that the tag of the group names: %w", err)
 		}
 		log.Info().Str("key", key).Msg("starting the daemon again with the authority key of the group")
+		flush()
 		return syscall.Exec("/proc/self/exe", os.Args, os.Environ()) //nolint:gosec // the same command again; etcd keeps running, as when the daemon is killed
 	}
 	log.Info().Msg("etcd-appliance stopped")

@@ -63,7 +63,7 @@ func (c *Cluster) String() string {
 // Named reports whether the operator has named a cluster. Otherwise it is that of this instance, if
 // there is one.
 func (e *EtcdFlags) Named() bool {
-	if len(e.endpoints) > 0 {
+	if len(e.endpoints) > 0 || remote != nil {
 		return true
 	}
 	c, err := DaemonHere()
@@ -79,7 +79,7 @@ func (e *EtcdFlags) Named() bool {
 
 // Open connects to the cluster, by default that of this instance.
 func (e *EtcdFlags) Open(ctx context.Context) (*Cluster, error) {
-	to, own, err := e.find()
+	to, own, err := e.find(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -101,10 +101,14 @@ func (e *EtcdFlags) Open(ctx context.Context) (*Cluster, error) {
 }
 
 // find returns how to connect to the cluster. If it is that of this instance, own is its ID.
-func (e *EtcdFlags) find() (to etcdclient.Config, own uint64, err error) {
+func (e *EtcdFlags) find(ctx context.Context) (to etcdclient.Config, own uint64, err error) {
 	to.Dir = e.Dir
 	files := e.files
-	if !e.Named() {
+	if remote != nil {
+		if files, err = e.connectStack(ctx, &to); err != nil {
+			return to, 0, err
+		}
+	} else if !e.Named() {
 		if own, err = e.connectHere(&to); err != nil {
 			return to, 0, err
 		}
@@ -135,6 +139,23 @@ func (e *EtcdFlags) find() (to etcdclient.Config, own uint64, err error) {
 		}
 	}
 	return to, own, nil
+}
+
+// connectStack selects the members of the stack. Unless it returns certificate files, the stack's CA
+// key signs a certificate: the variables of etcdctl may be for another cluster.
+func (e *EtcdFlags) connectStack(ctx context.Context, to *etcdclient.Config) (files tlsfiles.Files, err error) {
+	c, err := DaemonHere()
+	if files = e.files; !c.HasAuthority() {
+		files = cmp.Or(files, etcdctlFiles())
+	}
+	c.TLS.Clients.CA = cmp.Or(c.TLS.Clients.CA, files.CA)
+	if to.Endpoints = e.endpoints.urls(c.TLS.Clients.CA != ""); err == nil && len(e.endpoints) == 0 {
+		to.Endpoints, err = remote.members(&c)
+	}
+	if err == nil && files == (tlsfiles.Files{}) {
+		to.TLS, err = ClientTLS(ctx, &c)
+	}
+	return files, err
 }
 
 // clientTLS returns the configuration for connections. Without a CA, it trusts those of the system,
@@ -195,7 +216,7 @@ func OpenArchive(ctx context.Context, args []string) (*archive.Bucket, error) {
 	}
 	if c.Archive == "" {
 		return nil, cli.WithHint(errors.New("the URL of the archive is missing"),
-			"add it, like s3://my-backups/prod, or run this on an instance whose daemon has --archive")
+			"add it, like s3://my-backups/prod, name a --stack with an archive, or run this on an instance whose daemon has --archive")
 	}
 	return connect.ExistingArchive(ctx, c.Archive)
 }
@@ -224,3 +245,6 @@ func ShowProgress(w io.Writer) (progress archive.Progress, done func()) {
 
 // UTC formats a time as --at accepts it.
 func UTC(t time.Time) string { return t.UTC().Format(time.DateTime) }
+
+// Ago formats the age of data.
+func Ago(t time.Time) string { return max(0, time.Since(t)).Round(time.Second).String() + " ago" }

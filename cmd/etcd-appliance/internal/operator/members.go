@@ -68,6 +68,9 @@ func (f *Flags) Members(c *config.Config) ([]string, error) {
 	if len(f.Endpoints) > 0 {
 		return f.Endpoints, nil
 	}
+	if remote != nil {
+		return remote.members(c)
+	}
 	m, err := memberHere(c)
 	if err == nil {
 		return []string{m.url}, nil
@@ -111,7 +114,7 @@ func memberHere(c *config.Config) (m member, err error) {
 	disk := datadir.Peek(c.DataDir).Inspect()
 	if disk.State != states.DiskMember || disk.Address == "" {
 		return m, cli.WithHint(errors.New("no cluster is given, and this host has no member of etcd-appliance"),
-			"name members of the cluster with --endpoints, such as http://10.0.0.11:2379")
+			"name the cluster with --stack, or members with --endpoints, such as http://10.0.0.11:2379")
 	}
 	tls := c.TLS.Clients.CA != "" && !disk.Encryption.PlainClients()
 	return member{scheme(tls) + net.JoinHostPort(disk.Address, strconv.Itoa(c.ClientPort)), disk.Cluster}, nil

@@ -151,8 +151,8 @@ func (v *Survey) sections(now time.Time) []viewSection {
 	h := &v.Here
 	sections := []viewSection{
 		{"Connect", v.connect()},
-		{"Data on this instance", h.space(now)},
 		{"Archive", v.archived(now)},
+		{"Data on this instance", h.space(now)},
 		{"Cluster", []viewFact{
 			{Name: "group", Text: v.groupLine(now)}, {Name: "etcd", Text: etcdLine(&h.Etcd)}, {Name: "upgrade lock", Text: lockLine(&h.Upgrade, now)}, {Name: "ID", Text: h.Members.ID},
 		}},
@@ -178,7 +178,7 @@ func (v *Survey) connect() []viewFact {
 	case endpoints != "":
 		tls = "off: connections are not encrypted"
 	}
-	return []viewFact{{Name: "endpoints", Text: endpoints, Copy: true}, name, {Name: "TLS", Text: tls}}
+	return []viewFact{name, {Name: "endpoints", Text: endpoints, Copy: true}, {Name: "TLS", Text: tls}}
 }
 
 func (v *Survey) archived(now time.Time) []viewFact {
@@ -208,13 +208,16 @@ func (s *Status) space(now time.Time) (facts []viewFact) {
 	return facts
 }
 
+// certificateFacts lists only the certificates that need an operator.
 func certificateFacts(list []Certificate, now time.Time) (facts []viewFact) {
 	for _, c := range list {
-		f := viewFact{Name: filepath.Base(c.File), Text: c.Subject + ", " + term(now, c), Grade: grade(now, c)}
-		if f.Grade != Good { // an operator must find the file
-			f.Text, f.Mark = c.Subject+", "+c.Setting+" "+c.File, term(now, c)
+		if g := grade(now, c); g != Good {
+			facts = append(facts, viewFact{Name: filepath.Base(c.File), Text: c.Subject + ", " + c.Setting + " " + c.File, Mark: term(now, c), Grade: g})
 		}
-		facts = append(facts, f)
 	}
-	return facts
+	if len(facts) > 0 {
+		return facts
+	}
+	first := slices.MinFunc(list, func(a, b Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	return []viewFact{{Name: "all valid", Text: "the first " + term(now, first)}}
 }

@@ -53,6 +53,7 @@ type view struct {
 	Members   []row          `json:"members"`
 	Hidden    string         `json:"hidden"` // a command that makes the page of another instance reachable; empty if all are
 	Sections  []viewSection  `json:"sections"`
+	Events    []viewEvent    `json:"events"`
 	Decisions []viewDecision `json:"decisions"`
 	State     states.State   `json:"state"`
 	Edges     []string       `json:"edges"`  // IDs of the arrows of the last transition
@@ -77,6 +78,7 @@ func (b *Board) view(ctx context.Context, s *Snapshot, host string) view {
 		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: docs.Report(string(seen.Verdict.Report)), Problems: seen.others(), Docs: docs.Reports,
 		Members: seen.rows(now), Sections: seen.sections(now), State: here.State, Edges: []string{}, Decisions: []viewDecision{},
 	}
+	v.Events = b.events(seen, now)
 	v.link(seen, host, b.Port)
 	_, v.Stalled = s.Alive(now)
 	for _, d := range here.Decisions {

@@ -167,9 +167,9 @@ func TestView_HasStateMembersAndFacts(t *testing.T) {
 	}
 	for _, want := range []string{
 		"leader: cluster is healthy", "i-b", "eu-central-1c", "3.7.3", "record that this member is a voter", "verified 3h0m ago", "can be restored from 2025-12-25",
-		"releaseetcd.example.org", "not ready", `"name":"server.pem","text":"CN=i-a, expires in 89d23h","grade":"good"`, `"mark":"expires in 19d23h","grade":"warn"`,
+		"releaseetcd.example.org", "not ready", "server.pem", `"mark":"expires in 19d23h","grade":"warn"`, "leads cluster",
 	} {
-		if has := strings.Contains(text, want); has != (want != "not ready") {
+		if has := strings.Contains(text, want); has != (want != "not ready" && want != "server.pem") { // that certificate needs no operator
 			t.Errorf("shows %q: %t", want, has)
 		}
 	}

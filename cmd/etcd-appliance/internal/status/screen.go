@@ -3,11 +3,12 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -15,11 +16,25 @@ import (
 // shown is the number of decisions on a screen.
 const shown = 6
 
+// commandWidth cuts the commands that list a whole claim. The JSON and the log have the rest.
+const commandWidth = 100
+
 // Screen returns the survey as text for a terminal.
 func (v *Survey) Screen(now time.Time) string {
 	var b strings.Builder
 	h := &v.Here
-	line := func(format string, args ...any) { b.WriteString(clean(fmt.Sprintf(format, args...)) + "\n") }
+	line := func(format string, args ...any) { b.WriteString(events.Printable(fmt.Sprintf(format, args...)) + "\n") }
+	line("%s. %s", v.Verdict.Title, v.Verdict.Cause)
+	for _, p := range v.Problems {
+		line("  ! %s", p)
+	}
+	if code := v.Verdict.Report; code != "" {
+		line("What to do: %s#%s", docs.Reports, code)
+	}
+	b.WriteString("\n")
+	if v.Remote {
+		line("read from CloudWatch, %s old", ago(now, h.At))
+	}
 	line("cluster %s, seen from %s %s%s", h.Cluster, h.Instance, h.Address, parenthesis(h.Zone))
 	line("%s for %s: %s", h.State, ago(now, h.Since), h.Why)
 	b.WriteString("\n")
@@ -47,25 +62,23 @@ func (v *Survey) Screen(now time.Time) string {
 		line("busy   %s", strings.Join(h.Busy, "; "))
 	}
 	for _, a := range v.Others {
-		if a.Status == nil {
+		terminated := slices.ContainsFunc(v.Members, func(m Member) bool { return m.Address == a.Address && m.Ended })
+		if a.Status == nil && !terminated {
 			line("daemon of %s does not answer (by default a daemon listens on loopback only: see --status-address)", cmp.Or(a.Instance, a.Address))
 		}
 	}
-	b.WriteString("\nlast decisions\n")
+	if len(h.Decisions) > 0 {
+		b.WriteString("\nlast decisions\n")
+	}
 	for i := range h.Decisions[:min(shown, len(h.Decisions))] {
 		d := &h.Decisions[i]
 		line("  %6s  %s%s: %s", ago(now, d.At), from(d), d.To, d.Why)
 		for _, c := range d.Commands {
+			if letters := []rune(c); len(letters) > commandWidth {
+				c = string(letters[:commandWidth]) + "..."
+			}
 			line("          > %s", c)
 		}
-	}
-	b.WriteString("\n")
-	line("%s. %s", v.Verdict.Title, v.Verdict.Cause)
-	for _, p := range v.Problems {
-		line("  ! %s", p)
-	}
-	if code := v.Verdict.Report; code != "" {
-		line("What to do: %s#%s", docs.Reports, code)
 	}
 	return b.String()
 }
@@ -80,7 +93,7 @@ func (v *Survey) table(b *strings.Builder, now time.Time) {
 			mark = "*"
 		}
 		for _, cell := range []string{mark + " " + r.Name, r.Zone, string(r.Role), r.Health, r.Etcd, r.Lag, r.Address} {
-			fmt.Fprint(w, clean(cell), "\t")
+			fmt.Fprint(w, events.Printable(cell), "\t")
 		}
 		fmt.Fprintln(w)
 	}
@@ -175,14 +188,4 @@ func parenthesis(s string) string {
 		return ""
 	}
 	return " (" + s + ")"
-}
-
-// clean replaces control characters, so that names and output from other programs cannot move the cursor of a terminal.
-func clean(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, s)
 }

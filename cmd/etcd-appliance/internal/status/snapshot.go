@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -25,6 +26,7 @@ type Snapshot struct {
 	Ended     time.Time        // when the turn ended
 	Healthy   time.Time        // when its member was last ready; zero: not since the daemon started
 	Decisions []LoggedDecision // the last ones that differed from the one before, the newest first
+	Events    []events.Event   // the last ones, the oldest first
 }
 
 // LoggedDecision is a decision that differs from the one before.
@@ -56,6 +58,9 @@ type Board struct {
 	Port   string
 	// Busy lists the commands that are running. The control loop calls it. It can be nil.
 	Busy func() []states.Command
+	// Recorder derives the events. StoredEvents returns the latest ones of the whole cluster, and can be nil.
+	Recorder     events.Recorder
+	StoredEvents func() []events.Event
 
 	latest       atomic.Pointer[Snapshot]
 	certificates atomic.Pointer[[]Certificate]
@@ -66,7 +71,7 @@ type Board struct {
 
 // NewBoard returns a board without a snapshot.
 func NewBoard(version string, rules states.Config) *Board {
-	return &Board{Version: version, Rules: rules, Now: time.Now, counters: newCounters()}
+	return &Board{Version: version, Rules: rules, Now: time.Now, Recorder: events.Recorder{Version: version}, counters: newCounters()}
 }
 
 // Latest returns the snapshot of the last turn. It is nil before the first.
@@ -90,6 +95,7 @@ func (b *Board) Decided(at time.Time, d *states.Decision) {
 func (b *Board) Turned(facts *states.Observation, d *states.Decision) {
 	now := b.Now()
 	s := &Snapshot{Facts: *facts, Decision: *d, Started: facts.Now, Entered: facts.Now, Ended: now, Decisions: b.decisions}
+	s.Events = b.Recorder.Turned(facts, d)
 	if b.Busy != nil {
 		s.Busy = b.Busy()
 	}

@@ -3,6 +3,7 @@ package status
 import (
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -43,8 +44,9 @@ type Status struct {
 	Group        Group         `json:"group"`
 	DNS          DNS           `json:"dns"`
 
-	Certificates []Certificate    `json:"certificates"` // certificates that this instance presents or trusts; empty without TLS
-	Decisions    []LoggedDecision `json:"decisions"`    // the last ones, the newest first
+	Certificates []Certificate    `json:"certificates"`     // certificates that this instance presents or trusts; empty without TLS
+	Decisions    []LoggedDecision `json:"decisions"`        // the last ones, the newest first
+	Events       []events.Event   `json:"events,omitempty"` // the last ones of this daemon, the oldest first
 }
 
 // Own is the member of this instance, as its server and its data report it.

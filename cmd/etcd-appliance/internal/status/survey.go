@@ -26,6 +26,7 @@ type Survey struct {
 	Here     Status   `json:"here"`
 	Members  []Member `json:"members"`
 	Others   []Agent  `json:"others"`
+	Remote   bool     `json:"remote,omitempty"` // it is from CloudWatch, and as old as Here.At
 
 	found []problem // the same as Problems
 }

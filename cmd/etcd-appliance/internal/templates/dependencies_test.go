@@ -10,22 +10,17 @@ import (
 )
 
 // CloudFormation deletes what the group does not depend on while it still terminates instances. Those archive the last
-// writes then, and need their permissions and each other. Only the rules and the load balancer that let clients in may go earlier.
+// writes then, and need their permissions and each other. Only the rules and the load balancer that let clients in,
+// and the alarms, may go earlier.
 func TestStacks_DeleteWhatInstancesNeedAfterThem(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ text, group string }{"cloudformation": {CloudFormation(), "Group"}, "senza": {Senza(), "AppServer"}} {
 		resources := resourcesOf(t, tt.text)
-		needed := []string{tt.group}
-		for i := 0; i < len(needed); i++ {
-			for _, other := range resources[needed[i]].uses(resources) {
-				if !slices.Contains(needed, other) {
-					needed = append(needed, other)
-				}
-			}
-		}
+		needed := neededBy(tt.group, resources)
 		for id, r := range resources {
 			forClients := r.Type == "AWS::EC2::SecurityGroupIngress" && id != "AmongMembers" || r.Condition == "Balance"
-			if !slices.Contains(needed, id) && !strings.HasPrefix(r.DeletionPolicy, "Retain") && !forClients {
+			forPeople := r.Type == "AWS::CloudWatch::Alarm" || strings.HasPrefix(r.Type, "AWS::SNS::")
+			if !slices.Contains(needed, id) && !strings.HasPrefix(r.DeletionPolicy, "Retain") && !forClients && !forPeople {
 				t.Errorf("%s: %s is deleted while instances are running", name, id)
 			}
 			for _, other := range r.DependsOn {
@@ -47,6 +42,32 @@ func TestStacks_LeaveOnlyKeyAfterFailedCreation(t *testing.T) {
 			}
 		}
 	}
+}
+
+const nameGuard = "StackVersionMustNotChange"
+
+// The guard fails an update with a new name. Until then, nothing else may have got that name.
+func TestStack_ChangesNameOnlyAfterGuard(t *testing.T) {
+	t.Parallel()
+	resources := resourcesOf(t, CloudFormation())
+	for id, r := range resources {
+		if slices.Contains(references(&r.Properties, false), "StackVersion") && !slices.Contains(neededBy(id, resources), nameGuard) {
+			t.Errorf("%s has the name of the cluster, and does not wait for %s", id, nameGuard)
+		}
+	}
+}
+
+// neededBy returns a resource, and all that it depends on.
+func neededBy(id string, resources map[string]*resource) []string {
+	needed := []string{id}
+	for i := 0; i < len(needed); i++ {
+		for _, other := range resources[needed[i]].uses(resources) {
+			if !slices.Contains(needed, other) {
+				needed = append(needed, other)
+			}
+		}
+	}
+	return needed
 }
 
 type resource struct {

@@ -91,7 +91,9 @@ func (m moto) create(t *testing.T, name, template string, parameters map[string]
 	}
 	m.call(t, &resources, "cloudformation", "describe-stack-resources", "--stack-name", name)
 	for _, r := range resources.StackResources {
-		created.read(t, m, r.ResourceType, r.PhysicalResourceId)
+		if r.LogicalResourceId != nameGuard {
+			created.read(t, m, r.ResourceType, r.PhysicalResourceId)
+		}
 	}
 	return created
 }
@@ -241,6 +243,7 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 		s := m.create(t, "etcd", CloudFormation(), map[string]string{
 			"StackVersion": "releaseetcd", "HostedZone": "elephant.example.org", "Source": "https://example.org/etcd-appliance.tar.gz", "SourceSha256": fullValues.SHA256,
 			"VpcId": vpcs.Vpcs[0].VpcId, "Subnets": strings.Join(subnetIDs, ","), "ClientCidr": "10.0.0.0/16", "ClientCidr3": "10.9.0.0/16",
+			"Settings": "HTTPS_PROXY=http://proxy:3128;NO_PROXY=a,b",
 		})
 		if len(s.zones) != 1 || s.zones[0] != s.outputs["HostedZoneId"] {
 			t.Fatalf("zones %v, and the output %q", s.zones, s.outputs["HostedZoneId"])
@@ -250,7 +253,7 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 		if v.ArchiveURL = "s3://" + s.bucket + "/releaseetcd"; s.bucket == "" || s.outputs["Archive"] != v.ArchiveURL {
 			t.Errorf("bucket %q, archive %s", s.bucket, s.outputs["Archive"])
 		}
-		v.AuthorityKey = "alias/etcd-releaseetcd"
+		v.AuthorityKey, v.Login, v.Settings = "alias/etcd-releaseetcd", true, "HTTPS_PROXY=http://proxy:3128\nNO_PROXY=a,b"
 		s.check(t, v, "10.0.0.0/16", "10.9.0.0/16")
 		s.checkUserData(t, v)
 		if got := s.outputs["Endpoint"]; got != "https://releaseetcd.elephant.example.org:2379" {
@@ -269,6 +272,7 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 		v := fullValues
 		v.ClusterName, v.Group, v.HostedZoneID, v.Bucket, v.ArchiveURL = "secondetcd", "etcd-cluster-secondetcd", "Z0EXISTING", "", "s3://my-backups/secondetcd"
 		v.ActiveRegions, v.PeerSecurityGroup = "eu-central-1,eu-west-1", s.securityGroup
+		v.LogGroup, v.SignalStack, v.Login = "/etcd-appliance/secondetcd", "", true
 		s.checkUserData(t, v)
 		checkPolicy(t, s.policy, v)
 	})
@@ -311,6 +315,7 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 		v := fullValues
 		v.ClusterName, v.Group, v.HostedZoneID, v.Bucket = "senzaetcd", "etcd-cluster-senzaetcd", "", ""
 		v.PeerSecurityGroup, v.ReplaceUnhealthyAfter, v.ArchiveURL = "", "", "s3://"+s.bucket+"/senzaetcd"
+		v.LogGroup, v.SignalStack = "", ""
 		s.check(t, v, "10.0.0.0/8")
 		var taupage struct {
 			Source, Networking string
@@ -373,7 +378,7 @@ func (s *stack) checkUserData(t *testing.T, v Values) {
 	}
 	files := contents(t, got)
 	for path, text := range contents(t, want) {
-		if files[path] != text {
+		if files[path] != text && path != "/etc/systemd/system/etcd-appliance.service" { // the release has it
 			t.Errorf("%s is\n%s\nwant\n%s", path, files[path], text)
 		}
 	}

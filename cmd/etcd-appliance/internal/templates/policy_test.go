@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
@@ -20,7 +21,8 @@ var fullValues = Values{
 	Group: "etcd-cluster-releaseetcd", Partition: "aws", Region: "eu-central-1", Account: "123456789012",
 	PeerSecurityGroup:     "sg-0123456789abcdef0",
 	ReplaceUnhealthyAfter: "15m",
-	EtcdVersion:           "3.7", Source: "https://example.org/etcd-appliance.tar.gz", SHA256: strings.Repeat("0a", 32),
+	LogGroup:              "/etcd-appliance/releaseetcd", SignalStack: "etcd",
+	EtcdVersion: "3.7", Source: "https://example.org/etcd-appliance.tar.gz", SHA256: strings.Repeat("0a", 32),
 }
 
 // permissions are those of calls with another name.
@@ -32,6 +34,10 @@ var permissions = map[string]string{
 func TestPolicy_AllowsExactlyTheCallsOfTheCode(t *testing.T) {
 	t.Parallel()
 	calls := map[string]bool{"autoscaling:CreateOrUpdateTags": true} // by etcd-appliance roll, on an instance
+	calls["cloudformation:SignalResource"] = true
+	for call := range reflect.TypeFor[cloudwatch.Calls]().Fields() {
+		calls["logs:"+call.Name] = true
+	}
 	for face, service := range map[reflect.Type]string{
 		reflect.TypeFor[effects.EC2](): "ec2", reflect.TypeFor[effects.AutoScaling](): "autoscaling",
 		reflect.TypeFor[effects.Route53](): "route53", reflect.TypeFor[effects.S3](): "s3", reflect.TypeFor[archive.S3](): "s3",

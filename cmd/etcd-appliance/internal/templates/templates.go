@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"embed"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -43,11 +44,18 @@ type Values struct {
 	CertificatePort string // where applications get certificates; empty: nowhere
 	HealthAddress   string // for a load balancer; empty: there is none
 
+	LogGroup      string // empty: nothing goes to CloudWatch
+	SignalStack   string // that waits for the cluster; empty: none
+	StatusAddress string // empty: loopback
+	Settings      string // more lines of the environment file
+	Login         bool   // the instances accept sessions of Session Manager
+
 	EtcdVersion     string
 	EtcdVersionPrev string
 	Source          string // URL (https:// or s3://) of a release archive, or a container image
 	SHA256          string // of the archive
 	SourceObject    string // ARN of the archive, if the instances need a permission to read it
+	SourceInS3      string // bucket and key of the source, for the same permission
 	Release         Release
 	DataDevice      string // block device for the data; empty: the root file system
 }
@@ -65,6 +73,7 @@ func (v Values) fields() map[string]string {
 	restoreBucket, restorePrefix := archive.SplitURL(v.RestoreFrom) // empty for "none"
 	return map[string]string{
 		"RestoreBucket": restoreBucket, "RestorePrefix": restorePrefix,
+		"LogGroup": v.LogGroup, "SignalStack": v.SignalStack, "SourceInS3": v.SourceInS3,
 		"ArchiveBucket": archiveBucket, "ArchivePrefix": archivePrefix,
 		"ClusterName": v.ClusterName, "HostedZone": v.HostedZone, "HostedZoneID": v.HostedZoneID, "Zone": cmp.Or(v.HostedZoneID, "*"), "FindZone": findZone,
 		"Bucket": v.Bucket, "Group": v.Group, "Partition": v.Partition, "Region": v.Region, "Account": v.Account,
@@ -87,10 +96,12 @@ func CloudFormationOf(r Release) string {
 		ReplaceUnhealthyAfter: "${ReplaceUnhealthyAfter}", ArchiveURL: "s3://${ArchiveBucket}/${StackVersion}",
 		AuthorityKey: "${AuthorityKey}", Role: "${Role.Arn}", Operator: "${OperatorRole}", CertificatePort: "${CertificatePort}",
 		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}", HealthAddress: "${HealthAddress}",
+		LogGroup: "/etcd-appliance/${StackVersion}", SignalStack: "${AWS::StackName}", Login: true, SourceInS3: sourceVariable,
+		StatusAddress: "${StatusAddress}", Settings: "${MoreSettings}",
 	}
 	policy := v.policy(onlyIf)
-	v.RestoreFrom = "${RestoreFrom}"
-	return renderStack("cloudformation.yaml", v, policy)
+	v.RestoreFrom, v.LogGroup, v.SignalStack = "${RestoreFrom}", "${LogGroup}", "${SignalStack}"
+	return withoutComments(renderStack("cloudformation.yaml", v, policy))
 }
 
 // onlyIf returns statements that CloudFormation omits if the condition is false.
@@ -122,10 +133,14 @@ func Senza() string {
 func renderStack(name string, v Values, policy string) string {
 	instance := v
 	instance.ArchiveURL = "${Archive}" // empty if the archive is off
+	architecture, instanceType := "x86_64", "m6i.large"
+	if strings.Contains(path.Base(v.Release.URL), "arm64") {
+		architecture, instanceType = "arm64", "m6g.large"
+	}
 	return render(name, map[string]string{
-		"Policy": substituted(policy),
+		"Policy": substituted(policy), "Alarms": stackAlarms.render(), "Architecture": architecture, "InstanceType": instanceType,
 		"Bucket": substituted(render("bucket.json", v.fields())), "BucketPolicy": substituted(render("bucket-policy.json", v.fields())),
-		"KeyPolicy": substituted(KeyPolicy(v)), "UserData": CloudInit(instance),
+		"KeyPolicy": substituted(KeyPolicy(v)), "UserData": CloudInit(instance), "DataVolume": render("data-volume.yaml", nil),
 		"ReleaseURL": v.Release.URL, "ReleaseSHA256": v.Release.SHA256, "ReleaseObject": v.Release.object(),
 	})
 }
@@ -144,6 +159,9 @@ const (
 const sourceObject = `{"Fn::Sub": ["arn:${AWS::Partition}:s3:::${Object}", {"Object": ` +
 	`{"Fn::Select": [1, {"Fn::Split": [":::", {"Fn::Sub": "${SourceObjectArn}:::"}]}]}}]}`
 
+// sourceVariable is the parameter Source without s3://, so that the permission follows a new release.
+const sourceVariable = "${SourceInS3}"
+
 // restoreVariables defines the parts of the parameter RestoreFrom that a text names. The slashes make the list long
 // enough for Fn::Select also if it is no URL.
 func restoreVariables(text string) (list []string) {
@@ -160,7 +178,10 @@ const operator = `{"Fn::If": ["HasOperator", {"Ref": "OperatorRole"}, {"Ref": "A
 
 // substituted returns a policy in which CloudFormation substitutes the variables in ${}. JSON is valid YAML.
 func substituted(policy string) string {
-	return parameter.ReplaceAllStringFunc(policy, func(text string) string {
+	return parameter.ReplaceAllStringFunc(statementPerLine(policy), func(text string) string {
+		if strings.Contains(text, sourceVariable) {
+			return `{"Fn::Sub": [` + text + `, {"SourceInS3": {"Fn::Select": [1, {"Fn::Split": ["://", {"Fn::Sub": "${Source}://"}]}]}}]}`
+		}
 		if strings.Contains(text, "${Zone}") {
 			return `{"Fn::Sub": [` + text + `, ` + zoneVariable + `]}`
 		}
@@ -194,6 +215,10 @@ func (v Values) policy(when func(condition, statements string) string) string {
 	fields["Replace"], fields["Peers"] = when("ReplaceUnhealthy", v.replace()), when("SpansRegions", v.peers())
 	fields["Archive"] = when("HasArchive", v.archive())
 	fields["Restore"] = when("Restores", v.restore())
+	fields["ReadSource"], fields["Logs"] = when("SourceInS3", render("iam-source.json", fields)), when("Monitor", render("iam-logs.json", fields))
+	if fields["Signal"], fields["Login"] = when("Wait", render("iam-signal.json", fields)), ""; v.Login {
+		fields["Login"] = when("Login", render("iam-login.json", nil))
+	}
 	text := render("iam-policy.json", fields)
 	return strings.Replace(text, "},\n  ]", "}\n  ]", 1) // each statement there ends with a comma, and JSON has none after the last
 }
@@ -234,20 +259,18 @@ func Unit(v Values) string {
 // CloudInit is user data that installs the source and starts it.
 func CloudInit(v Values) string {
 	data := map[string]string{
-		"EnvironmentFile": render("environment", map[string]string{"Environment": strings.Join(v.environment(), "\n")}),
+		"EnvironmentFile": strings.Join(v.environment(), "\n"),
 		"Unit":            render("etcd-appliance.service", v.fields()),
 		"ContainerUnit":   render("etcd-appliance-container.service", v.fields()),
 		"Install":         render("install.sh", v.fields()),
 	}
-	// A parameter can become an archive or an image, so it needs both units.
-	if !strings.HasPrefix(v.Source, "${") {
-		if v.Archive() {
-			data["ContainerUnit"] = ""
-		} else {
-			data["Unit"] = ""
-		}
+	// A parameter can become an archive too. That contains its unit, for which a stack has no room.
+	if v.Archive() {
+		data["ContainerUnit"] = ""
+	} else {
+		data["Unit"] = ""
 	}
-	return render("cloud-init.yaml", data)
+	return withoutComments(render("cloud-init.yaml", data))
 }
 
 // Archive reports whether the source is a release archive, not a container image.
@@ -272,6 +295,10 @@ func (v Values) environment() []string {
 		"ETCD_APPLIANCE_ACTIVE_REGIONS=" + v.ActiveRegions,
 		"ETCD_APPLIANCE_PEER_SECURITY_GROUP=" + v.PeerSecurityGroup,
 		"ETCD_APPLIANCE_REPLACE_UNHEALTHY_AFTER=" + v.ReplaceUnhealthyAfter,
+		"ETCD_APPLIANCE_LOG_GROUP=" + v.LogGroup,
+		"ETCD_APPLIANCE_SIGNAL_STACK=" + v.SignalStack,
+		"ETCD_APPLIANCE_STATUS_ADDRESS=" + v.StatusAddress,
+		v.Settings, // the last value of a variable counts
 	}
 }
 

@@ -17,6 +17,8 @@ func Terraform() map[string]string {
 	v.PeerSecurityGroup = "${local.peer_security_group}"
 	v.ReplaceUnhealthyAfter, v.ArchiveURL = "${var.replace_unhealthy_after}", "${local.archive}"
 	v.RestoreFrom = "${var.restore_from}"
+	v.LogGroup, v.SignalStack, v.SourceInS3 = "${local.log_group}", "${local.signal_stack}", "${local.release_in_s3}"
+	v.StatusAddress, v.Settings = `${var.metrics_cidr == "" ? "" : "0.0.0.0:2381"}`, "${indent(6, local.settings)}"
 	userData := CloudInit(v)
 	v.RestoreFrom = "s3://${local.restore_parts[2]}/${local.restore_parts[3]}"
 	v.ArchiveURL = "s3://${local.archive_bucket}/${var.cluster_name}"
@@ -24,6 +26,9 @@ func Terraform() map[string]string {
 		"Policy": hcl(policy), "Replace": hcl(v.replace()), "Peers": hcl(v.peers()), "Archive": hcl(v.archive()), "KeyPolicy": hcl(KeyPolicy(v)),
 		"BucketPolicy": strings.ReplaceAll(hcl(render("bucket-policy.json", v.fields())), "${Bucket}", "${local.archive_bucket}"), "UserData": userData,
 		"Restore": hcl(v.restore()), "Balancer": render("terraform/balancer.tf", nil),
+		"Logs": hcl(render("iam-logs.json", v.fields())), "Signal": hcl(render("iam-signal.json", v.fields())),
+		"Login": hcl(render("iam-login.json", nil)), "ReadSource": hcl(render("iam-source.json", v.fields())),
+		"Monitoring": render("terraform/monitoring.tf", map[string]string{"Alarms": moduleAlarms.render()}),
 	})}
 	for _, name := range []string{"variables.tf", "outputs.tf", "README.md"} {
 		files[name] = render("terraform/"+name, nil)

@@ -1,6 +1,7 @@
 package templates
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -106,7 +107,9 @@ func (tf *terraform) apply(t *testing.T) map[string]string {
 	}
 	tf.resources = map[string]map[string]any{}
 	for _, r := range state.Resources {
-		tf.resources[r.Type] = r.Instances[0].Attributes
+		if len(r.Instances) > 0 {
+			tf.resources[r.Type] = r.Instances[0].Attributes
+		}
 	}
 	return state.Outputs.Etcd.Value
 }
@@ -117,7 +120,7 @@ func variablesOf(t *testing.T, parameters map[string]string) map[string]any {
 	names := map[string]string{
 		"StackVersion": "cluster_name", "HostedZone": "hosted_zone", "HostedZoneId": "hosted_zone_id", "EtcdVersion": "etcd_version", "ReplaceUnhealthyAfter": "replace_unhealthy_after",
 		"Source": "release", "SourceSha256": "release_sha256", "SourceObjectArn": "release_object_arn", "VpcId": "vpc_id", "InstanceCount": "instance_count", "OperatorRole": "operator_role",
-		"RestoreFrom": "restore_from",
+		"RestoreFrom": "restore_from", "AlarmEmail": "alarm_email", "MetricsCidr": "metrics_cidr",
 	}
 	variables := map[string]any{}
 	var clients []string
@@ -129,6 +132,9 @@ func variablesOf(t *testing.T, parameters map[string]string) map[string]any {
 			variables["active_regions"] = strings.Split(value, ",")
 		case "ClientCidr", "ClientCidr2", "ClientCidr3":
 			clients = append(clients, value)
+		case "Settings":
+			name, text, _ := strings.Cut(value, "=")
+			variables["settings"] = map[string]string{name: text}
 		case "Tls":
 			variables["tls"] = value == "on"
 		case "LoadBalancer":
@@ -155,7 +161,8 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 	for name, parameters := range map[string]map[string]string{
 		"zone, archive and key are created": {
 			"SourceObjectArn": "arn:aws:s3:::my-bucket/etcd-appliance.tar.gz", "ReplaceUnhealthyAfter": "15m", "OperatorRole": "arn:aws:iam::123456789012:role/operator", "RoleCertificates": "on",
-			"RestoreFrom": "s3://production/main", "LoadBalancer": "on",
+			"RestoreFrom": "s3://production/main", "LoadBalancer": "on", "Source": "s3://releases/0a/etcd-appliance.tar.gz",
+			"AlarmEmail": "night@example.org", "MetricsCidr": "10.7.0.0/24", "Settings": "ETCD_APPLIANCE_COMPACT_AFTER=off",
 		},
 		"zone and archive exist, and the cluster spans regions": {
 			"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "my-backups", "ActiveRegions": "eu-central-1,eu-west-1", "InstanceCount": "5", "ClientCidr2": "10.1.0.0/16", "Tls": "off",
@@ -168,19 +175,20 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 				t.Skip("SKIPPED: it takes half a minute: run make e2e")
 			}
 			parameters["StackVersion"], parameters["HostedZone"], parameters["ClientCidr"] = "releaseetcd", "elephant.example.org", "10.0.0.0/16"
-			parameters["Source"], parameters["SourceSha256"] = fullValues.Source, fullValues.SHA256
+			parameters["Source"], parameters["SourceSha256"] = cmp.Or(parameters["Source"], fullValues.Source), fullValues.SHA256
 			module := startMoto(t)
 			module.addNetwork(t, parameters)
 			tf := newTerraform(t, module.url, variablesOf(t, parameters))
 			got := module.resources(t, tf.apply(t))
 			tf.checkGroup(t)
 			tf.checkExpiry(t)
+			tf.checkRefusesNewName(t)
 
 			stack := startMoto(t)
 			stack.addNetwork(t, parameters)
 			// moto makes every load balancer of a stack an Application Load Balancer, which has no TCP listeners.
 			template := strings.Replace(CloudFormation(), "!Ref Balancer\n      Protocol: TCP", "!Ref Balancer\n      Protocol: HTTP", 1)
-			for what, want := range stack.resources(t, stack.deploy(t, "etcd", template, parameters)) {
+			for what, want := range stack.resources(t, stack.deploy(t, "etcd-cluster-releaseetcd-ready", template, parameters)) {
 				if got[what] != want {
 					t.Errorf("%s: Terraform creates\n%s\nand CloudFormation\n%s", what, got[what], want)
 				}
@@ -327,6 +335,16 @@ func (tf *terraform) checkGroup(t *testing.T) {
 	}
 }
 
+func (tf *terraform) checkRefusesNewName(t *testing.T) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(tf.dir, "override.tf"), []byte(`module "etcd" { cluster_name = "other" }`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if code, out := tf.run(t, "plan", "-input=false", "-refresh=false"); code == 0 || !strings.Contains(out, "A new cluster_name") {
+		t.Errorf("the plan with a new name exits with %d:\n%s", code, out)
+	}
+}
+
 // checkExpiry compares the rules of the bucket with those of the stack.
 func (tf *terraform) checkExpiry(t *testing.T) {
 	t.Helper()
@@ -343,6 +361,9 @@ func (tf *terraform) checkExpiry(t *testing.T) {
 		switch attribute(rule, "id") {
 		case "snapshot":
 			text += fmt.Sprintf(`"Transitions": [{"StorageClass": "%v", "TransitionInDays": %v}]}`, attribute(rule, "transition", "storage_class"), attribute(rule, "transition", "days"))
+		case "versions":
+			text += fmt.Sprintf(`"NoncurrentVersionExpiration": {"NoncurrentDays": %v}, "ExpiredObjectDeleteMarker": %v}`,
+				attribute(rule, "noncurrent_version_expiration", "noncurrent_days"), attribute(rule, "expiration", "expired_object_delete_marker"))
 		case "uploads":
 			text += fmt.Sprintf(`"AbortIncompleteMultipartUpload": {"DaysAfterInitiation": %v}}`, attribute(rule, "abort_incomplete_multipart_upload", "days_after_initiation"))
 		default:

@@ -351,6 +351,22 @@ func checkPolicy(t *testing.T, policy string, v Values) {
 			request{Action: "s3:PutLifecycleConfiguration", Resource: bucket}, request{Action: "s3:PutBucketPolicy", Resource: bucket},
 			list("other/"), request{Action: "s3:GetObject", Resource: bucket + "/other/events/1"})
 	}
+	onlyIf := func(wanted bool, r request) {
+		if wanted {
+			allowed = append(allowed, r)
+		} else {
+			denied = append(denied, r)
+		}
+	}
+	logGroup, stacks := "arn:aws:logs:"+v.Region+":"+v.Account+":log-group:", "arn:aws:cloudformation:"+v.Region+":"+v.Account+":stack/"
+	const stream = ":log-stream:events"
+	for action, part := range map[string]string{"CreateLogGroup": "", "PutRetentionPolicy": "", "CreateLogStream": stream, "PutLogEvents": stream, "GetLogEvents": stream} {
+		onlyIf(v.LogGroup != "", request{Action: "logs:" + action, Resource: logGroup + "/etcd-appliance/" + v.ClusterName + part})
+		onlyIf(false, request{Action: "logs:" + action, Resource: logGroup + "/etcd-appliance/" + v.ClusterName + "2" + part})
+	}
+	onlyIf(v.SignalStack != "", request{Action: "cloudformation:SignalResource", Resource: stacks + "etcd/1b2c"})
+	onlyIf(false, request{Action: "cloudformation:SignalResource", Resource: stacks + "another/1b2c"})
+	onlyIf(v.Login, request{Action: "ssmmessages:OpenDataChannel", Resource: "*"})
 	peers := []request{
 		{Action: "ec2:DescribeSecurityGroups", Resource: "*"},
 		{Action: "ec2:AuthorizeSecurityGroupIngress", Resource: ingress(cmp.Or(v.PeerSecurityGroup, "sg-0a"))},

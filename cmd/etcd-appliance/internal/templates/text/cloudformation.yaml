@@ -12,6 +12,10 @@ Metadata:
         Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, Tls, OperatorRole, RoleCertificates, LoadBalancer]
       - Label: {default: Archive}
         Parameters: [ArchiveBucket, RestoreFrom]
+      - Label: {default: Alarms and logs}
+        Parameters: [AlarmEmail, AlarmTopic, CloudWatch, MetricsCidr, WaitForCluster]
+      - Label: {default: Company accounts}
+        Parameters: [Settings, PermissionsBoundary, ManagedPolicies, SessionManager, RootDevice, VolumeTag, VolumeTag2, VolumeTag3, DeletionProtection]
       - Label: {default: Several regions}
         Parameters: [ActiveRegions]
 
@@ -19,7 +23,7 @@ Parameters:
   StackVersion:
     Type: String
     AllowedPattern: "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
-    Description: Name of the cluster and first label of its DNS names, such as releaseetcd
+    Description: Name of the cluster and first label of its DNS names, such as releaseetcd. It is no version number, and cannot be changed
   HostedZone:
     Type: String
     AllowedPattern: "[a-z0-9_-]+(\\.[a-z0-9_-]+)*"
@@ -61,14 +65,14 @@ Parameters:
   SourceObjectArn:
     Type: String
     Default: "<% ReleaseObject %>"
-    Description: ARN of the archive if Source is s3://... The instances get permission to read it
+    Description: ARN of another object in S3 that the instances may read. Source needs none
   ImageId:
     Type: AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>
-    Default: /aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64
+    Default: /aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-<% Architecture %>
     Description: SSM parameter with the ID of a machine image that has cloud-init, systemd and python3. Each update of the stack reads it again, and replaces the instances if the image is another
   InstanceType:
     Type: String
-    Default: m6i.large
+    Default: <% InstanceType %>
   VolumeSize:
     Type: Number
     Default: 20
@@ -140,6 +144,76 @@ Parameters:
     Default: ""
     AllowedPattern: "([a-z0-9-]+(,[a-z0-9-]+)+)?"
     Description: All regions of a cluster in several regions, such as eu-central-1,eu-west-1. Create a stack with this name in each
+  AlarmEmail:
+    Type: String
+    Default: ""
+    AllowedPattern: "([^@ ]+@[^@ ]+)?"
+    Description: Address that gets the alarms, once you have confirmed the first e-mail
+  AlarmTopic:
+    Type: String
+    Default: ""
+    AllowedPattern: "(arn:[a-z-]+:sns:.+)?"
+    Description: ARN of your SNS topic for the alarms. If empty, the stack creates one
+  CloudWatch:
+    Type: String
+    Default: "on"
+    AllowedValues: ["on", "off"]
+    Description: Send logs, events and metrics to CloudWatch, and create the alarms
+  MetricsCidr:
+    Type: String
+    Default: ""
+    AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
+    Description: Source range of Prometheus, allowed to read metrics and status on port 2381
+  WaitForCluster:
+    Type: String
+    Default: "on"
+    AllowedValues: ["on", "off"]
+    Description: Complete the creation only when the cluster serves and is archived. After a timeout, run etcd-appliance events --stack NAME
+  Settings:
+    Type: String
+    Default: ""
+    AllowedPattern: "([A-Za-z_][A-Za-z0-9_]*=[ -:<-~]*(;|$))*"
+    Description: More variables for the daemon, separated by semicolons, such as ETCD_APPLIANCE_COMPACT_AFTER=off
+  PermissionsBoundary:
+    Type: String
+    Default: ""
+    AllowedPattern: "(arn:.+)?"
+    Description: ARN of the permissions boundary of the instance role
+  ManagedPolicies:
+    Type: String
+    Default: ""
+    AllowedPattern: "(arn:[^ ]+)?"
+    Description: ARNs of more policies for the instance role, separated by commas
+  SessionManager:
+    Type: String
+    Default: "on"
+    AllowedValues: ["on", "off"]
+    Description: Let operators log in to the instances with Session Manager
+  RootDevice:
+    Type: String
+    Default: ""
+    AllowedPattern: "(/dev/[a-z0-9]+)?"
+    Description: Root device of the image, to encrypt that volume. It is /dev/xvda for Amazon Linux and Debian, and /dev/sda1 for Ubuntu
+  VolumeTag:
+    Type: String
+    Default: ""
+    AllowedPattern: "([^=]+=[^=]*)?"
+    Description: A tag for the volumes, as KEY=VALUE
+  VolumeTag2:
+    Type: String
+    Default: ""
+    AllowedPattern: "([^=]+=[^=]*)?"
+    Description: Second tag, if VolumeTag is set
+  VolumeTag3:
+    Type: String
+    Default: ""
+    AllowedPattern: "([^=]+=[^=]*)?"
+    Description: Third tag, if VolumeTag is set
+  DeletionProtection:
+    Type: String
+    Default: "off"
+    AllowedValues: ["off", "on"]
+    Description: Set to on, after the creation, so that the group cannot be deleted
 
 Rules:
   # Each region would create a bucket of its own, with a part of the changes.
@@ -169,6 +243,11 @@ Rules:
     Assertions:
       - Assert: !Equals [!Ref Tls, "on"]
         AssertDescription: Without Tls there are no certificates. Set RoleCertificates to off
+  AlarmsNeedCloudWatch:
+    RuleCondition: !Equals [!Ref CloudWatch, "off"]
+    Assertions:
+      - Assert: !And [!Equals [!Ref AlarmEmail, ""], !Equals [!Ref AlarmTopic, ""]]
+        AssertDescription: Without CloudWatch there are no alarms. Leave AlarmEmail and AlarmTopic empty
 
 Mappings:
   # Limits for one additional instance during a replacement: the new instance
@@ -199,8 +278,35 @@ Conditions:
   BalanceSecond: !And [!Equals [!Ref LoadBalancer, "on"], !Not [!Equals [!Ref ClientCidr2, ""]]]
   BalanceThird: !And [!Equals [!Ref LoadBalancer, "on"], !Not [!Equals [!Ref ClientCidr3, ""]]]
   UseTls: !Equals [!Ref Tls, "on"]
+  SourceInS3: !Equals [!Select [0, !Split ["://", !Ref Source]], s3]
+  Monitor: !Equals [!Ref CloudWatch, "on"]
+  MonitorArchive: !And [!Equals [!Ref CloudWatch, "on"], !Not [!Equals [!Ref ArchiveBucket, none]]]
+  MakeTopic: !And [!Equals [!Ref CloudWatch, "on"], !Equals [!Ref AlarmTopic, ""]]
+  # The leader of a cluster in several regions signals only its own stack.
+  Wait: !And [!Equals [!Ref WaitForCluster, "on"], !Equals [!Ref ActiveRegions, ""]]
+  Login: !Equals [!Ref SessionManager, "on"]
+  Protect: !Equals [!Ref DeletionProtection, "on"]
+  OwnTopic: !Not [!Equals [!Ref AlarmTopic, ""]]
+  HasEmail: !And [!Equals [!Ref CloudWatch, "on"], !Not [!Equals [!Ref AlarmEmail, ""]]]
+  Scrape: !Not [!Equals [!Ref MetricsCidr, ""]]
+  HasBoundary: !Not [!Equals [!Ref PermissionsBoundary, ""]]
+  HasPolicies: !Not [!Equals [!Ref ManagedPolicies, ""]]
+  EncryptRoot: !Not [!Equals [!Ref RootDevice, ""]]
+  HasTag: !Not [!Equals [!Ref VolumeTag, ""]]
+  HasTag2: !Not [!Equals [!Ref VolumeTag2, ""]]
+  HasTag3: !Not [!Equals [!Ref VolumeTag3, ""]]
 
 Resources:
+  # A new StackVersion would create an empty cluster, and delete the old one. It
+  # also replaces this unused group, which fails because its name is taken. All
+  # resources with the name of the cluster wait for it, so nothing has changed then.
+  StackVersionMustNotChange:
+    Type: AWS::EC2::SecurityGroup
+    Properties:
+      GroupName: !Sub etcd-name-of-${AWS::StackName}
+      GroupDescription: !Sub keeps the name of the etcd cluster ${StackVersion}
+      VpcId: !Ref VpcId
+
   # The zone is retained when the stack is deleted. It is not empty then, because
   # the daemon does not delete its records, and the claim in it is needed to
   # detect a total loss. If the first deployment fails, it is deleted: the VPC can
@@ -219,6 +325,7 @@ Resources:
   # The archive is retained too, so that a new stack can continue it.
   Bucket:
     Type: AWS::S3::Bucket
+    DependsOn: [StackVersionMustNotChange]
     Condition: MakeBucket
     DeletionPolicy: RetainExceptOnCreate
     UpdateReplacePolicy: Retain
@@ -236,6 +343,7 @@ Resources:
 
   SecurityGroup:
     Type: AWS::EC2::SecurityGroup
+    DependsOn: [StackVersionMustNotChange]
     Properties:
       GroupDescription: !Sub etcd cluster ${StackVersion}
       VpcId: !Ref VpcId
@@ -261,6 +369,10 @@ Resources:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: GiveThirdCidr
     Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2382, ToPort: 2382, CidrIp: !Ref ClientCidr3, Description: certificates}
+  Prometheus:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: Scrape
+    Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2381, ToPort: 2381, CidrIp: !Ref MetricsCidr, Description: metrics}
   AmongMembers:
     Type: AWS::EC2::SecurityGroupIngress
     Properties:
@@ -273,6 +385,7 @@ Resources:
 
   BalancerSecurityGroup:
     Type: AWS::EC2::SecurityGroup
+    DependsOn: [StackVersionMustNotChange]
     Condition: Balance
     Properties:
       GroupDescription: !Sub load balancer of the etcd cluster ${StackVersion}
@@ -344,7 +457,10 @@ Resources:
 
   Role:
     Type: AWS::IAM::Role
+    DependsOn: [StackVersionMustNotChange]
     Properties:
+      PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundary, !Ref "AWS::NoValue"]
+      ManagedPolicyArns: !If [HasPolicies, !Split [",", !Ref ManagedPolicies], !Ref "AWS::NoValue"]
       AssumeRolePolicyDocument:
         Version: "2012-10-17"
         Statement:
@@ -397,29 +513,44 @@ Resources:
           HttpEndpoint: enabled
           HttpTokens: required
           HttpPutResponseHopLimit: 1
-        BlockDeviceMappings:
-          - DeviceName: /dev/sdf
-            Ebs:
-              VolumeType: gp3
-              VolumeSize: !Ref VolumeSize
-              Encrypted: true
-              KmsKeyId: !If [OwnKey, !Ref KmsKeyArn, !Ref "AWS::NoValue"]
-              DeleteOnTermination: true
+        # moto, with which the stack is tested, takes AWS::NoValue in a list for an item.
+        BlockDeviceMappings: !If
+          - EncryptRoot
+          - - <% DataVolume %>
+            - {DeviceName: !Ref RootDevice, Ebs: {Encrypted: true, KmsKeyId: !If [OwnKey, !Ref KmsKeyArn, !Ref "AWS::NoValue"]}}
+          - - <% DataVolume %>
+        # The tags of a stack reach its instances, but not their volumes.
+        TagSpecifications: !If
+          - HasTag
+          - - ResourceType: volume
+              Tags:
+                - {Key: !Select [0, !Split ["=", !Ref VolumeTag]], Value: !Select [1, !Split ["=", !Sub "${VolumeTag}="]]}
+                - !If [HasTag2, {Key: !Select [0, !Split ["=", !Ref VolumeTag2]], Value: !Select [1, !Split ["=", !Sub "${VolumeTag2}="]]}, !Ref "AWS::NoValue"]
+                - !If [HasTag3, {Key: !Select [0, !Split ["=", !Ref VolumeTag3]], Value: !Select [1, !Split ["=", !Sub "${VolumeTag3}="]]}, !Ref "AWS::NoValue"]
+          - !Ref AWS::NoValue
         UserData:
-          Fn::Base64:
-            Fn::Sub:
-              - |
-                <% UserData %>
-              - Zone: !If [MakeZone, !Ref Zone, !Ref HostedZoneId]
-                AuthorityKey: !If [UseTls, !Ref AuthorityAlias, ""]
-                CertificatePort: !If [GiveCertificates, "2382", ""]
-                HealthAddress: !If [Balance, "0.0.0.0:2383", ""]
-                PeerSecurityGroup: !If [SpansRegions, !GetAtt SecurityGroup.GroupId, ""]
-                Archive: !If [MakeBucket, !Sub "s3://${Bucket}/${StackVersion}", !If [HasArchive, !Sub "s3://${ArchiveBucket}/${StackVersion}", ""]]
+          Fn::Base64: !Sub
+          - |
+            <% UserData %>
+          - Zone: !If [MakeZone, !Ref Zone, !Ref HostedZoneId]
+            AuthorityKey: !If [UseTls, !Ref AuthorityAlias, ""]
+            CertificatePort: !If [GiveCertificates, "2382", ""]
+            HealthAddress: !If [Balance, "0.0.0.0:2383", ""]
+            LogGroup: !If [Monitor, !Sub "/etcd-appliance/${StackVersion}", ""]
+            SignalStack: !If [Wait, !Ref "AWS::StackName", ""]
+            StatusAddress: !If [Scrape, "0.0.0.0:2381", ""]
+            MoreSettings: !Join ["\n      ", !Split [";", !Ref Settings]]
+            PeerSecurityGroup: !If [SpansRegions, !GetAtt SecurityGroup.GroupId, ""]
+            Archive: !If [MakeBucket, !Sub "s3://${Bucket}/${StackVersion}", !If [HasArchive, !Sub "s3://${ArchiveBucket}/${StackVersion}", ""]]
 
   Group:
     Type: AWS::AutoScaling::AutoScalingGroup
     DependsOn: [AmongMembers] # until the last instance has left
+    # For the one update that both adds the guard above and changes the name.
+    UpdateReplacePolicy: Retain
+    DeletionPolicy: Delete
+    CreationPolicy:
+      ResourceSignal: {Count: !If [Wait, 1, 0], Timeout: PT30M}
     # CloudFormation supports AutoScalingInstanceRefresh since July 2026, but
     # cfn-lint 1.51 does not.
     Metadata:
@@ -438,6 +569,7 @@ Resources:
       LaunchTemplate:
         LaunchTemplateId: !Ref LaunchTemplate
         Version: !GetAtt LaunchTemplate.LatestVersionNumber
+      DeletionProtection: !If [Protect, prevent-all-deletion, none]
       VPCZoneIdentifier: !Ref Subnets
       MinSize: !Ref InstanceCount
       MaxSize: !FindInMap [OneMore, !Ref InstanceCount, Instances]
@@ -465,7 +597,21 @@ Resources:
       Tags:
         - {Key: Name, Value: !Sub "etcd-cluster-${StackVersion}", PropagateAtLaunch: true}
 
+  # Alarms cannot publish to a topic that is encrypted with alias/aws/sns.
+  Topic:
+    Type: AWS::SNS::Topic
+    Condition: MakeTopic
+    DependsOn: [StackVersionMustNotChange]
+    Properties: {TopicName: !Sub "etcd-cluster-${StackVersion}"}
+  Email:
+    Type: AWS::SNS::Subscription
+    Condition: HasEmail
+    Properties: {Protocol: email, Endpoint: !Ref AlarmEmail, TopicArn: !If [OwnTopic, !Ref AlarmTopic, !Ref Topic]}
+  <% Alarms %>
+
 Outputs:
+  AlarmTopic:
+    Value: !If [MakeTopic, !Ref Topic, !If [Monitor, !Ref AlarmTopic, none]]
   Endpoint:
     Description: Client URL, which resolves to all members
     Value: !If [UseTls, !Sub "https://${StackVersion}.${HostedZone}:2379", !Sub "http://${StackVersion}.${HostedZone}:2379"]

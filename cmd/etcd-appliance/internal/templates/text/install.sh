@@ -5,6 +5,27 @@
 set -euo pipefail
 source='<% Source %>'
 sha256='<% SHA256 %>'
+settings=/etc/etcd-appliance/environment
+
+while read -r line; do export "$line"; done < <(grep -siE '^(https?|no)_proxy=' "$settings")
+
+# report_failure adds an event, because no daemon runs that could, and the log of
+# cloud-init ends with the instance.
+report_failure() {
+  local group event
+  group=$(sed -n 's/^ETCD_APPLIANCE_LOG_GROUP=//p' "$settings" | tail -n 1)
+  [ -n "$group" ] && command -v aws >/dev/null || return 0
+  aws logs create-log-group --log-group-name "$group" 2>/dev/null &&
+    aws logs put-retention-policy --log-group-name "$group" --retention-in-days 90 || true
+  aws logs create-log-stream --log-group-name "$group" --log-stream-name events 2>/dev/null || true
+  event=$(tail -n 3 /var/log/cloud-init-output.log | python3 -c '
+import json, sys, time
+event = dict(time=time.strftime("%FT%TZ", time.gmtime()), kind="instance", instance=sys.argv[1],
+             what="the installation failed", why=sys.stdin.read().strip()[-1000:])
+print(json.dumps([dict(timestamp=int(time.time() * 1000), message=json.dumps(event))]))' "$(cat /var/lib/cloud/data/instance-id)")
+  aws logs put-log-events --log-group-name "$group" --log-stream-name events --log-events "$event"
+}
+trap '[ $? = 0 ] || report_failure' EXIT
 
 <% Release %>
 <% if DataDevice %>
@@ -75,3 +96,10 @@ mount_volume
 install_release
 systemctl daemon-reload
 systemctl enable --now "$unit"
+
+# The daemon exits immediately and for good if its settings are wrong.
+sleep 3
+if systemctl is-failed --quiet "$unit"; then
+  journalctl --output cat --lines 3 _SYSTEMD_UNIT="$unit"
+  exit 1
+fi

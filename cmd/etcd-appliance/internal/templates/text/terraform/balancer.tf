@@ -1,5 +1,6 @@
 resource "aws_security_group" "balancer" {
   count       = var.load_balancer ? 1 : 0
+  tags        = var.tags
   name_prefix = "${local.name}-lb-"
   description = "load balancer of the etcd cluster ${var.cluster_name}"
   vpc_id      = var.vpc_id
@@ -30,6 +31,7 @@ resource "aws_vpc_security_group_ingress_rule" "balancer" {
 
 resource "aws_lb" "clients" {
   count                            = var.load_balancer ? 1 : 0
+  tags                             = var.tags
   name_prefix                      = "etcd-"
   load_balancer_type               = "network"
   internal                         = true
@@ -47,6 +49,7 @@ resource "aws_lb" "clients" {
 
 resource "aws_lb_target_group" "members" {
   count                  = var.load_balancer ? 1 : 0
+  tags                   = var.tags
   name_prefix            = "etcd-"
   vpc_id                 = var.vpc_id
   protocol               = "TCP"
@@ -74,6 +77,7 @@ resource "aws_autoscaling_attachment" "members" {
 
 resource "aws_lb_listener" "clients" {
   count             = var.load_balancer ? 1 : 0
+  tags              = var.tags
   load_balancer_arn = aws_lb.clients[0].arn
   protocol          = "TCP"
   port              = 2379

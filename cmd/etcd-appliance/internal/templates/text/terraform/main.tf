@@ -30,6 +30,8 @@ locals {
   archive_bucket      = var.create_archive_bucket ? aws_s3_bucket.archive[0].bucket : var.archive_bucket
   archive             = local.archive_bucket == "" ? "" : "s3://${local.archive_bucket}/${var.cluster_name}"
   restore_parts       = split("/", "${var.restore_from}///")
+  release_in_s3       = trimprefix(var.release, "s3://")
+  settings            = join("\n", [for name, value in var.settings : "${name}=${value}"])
   authority_key       = var.tls ? aws_kms_alias.authority[0].name : ""
   peer_security_group = local.spans_regions ? aws_security_group.cluster.id : ""
 }
@@ -39,6 +41,7 @@ locals {
 # archive. To destroy the rest, first remove these from the state.
 resource "aws_route53_zone" "cluster" {
   count = var.create_hosted_zone ? 1 : 0
+  tags  = var.tags
   name  = var.hosted_zone
 
   vpc {
@@ -53,6 +56,7 @@ resource "aws_route53_zone" "cluster" {
 
 resource "aws_s3_bucket" "archive" {
   count         = var.create_archive_bucket ? 1 : 0
+  tags          = var.tags
   bucket_prefix = substr("${local.name}-", 0, 37)
 
   lifecycle {
@@ -68,6 +72,15 @@ resource "aws_s3_bucket_server_side_encryption_configuration" "archive" {
     apply_server_side_encryption_by_default {
       sse_algorithm = "AES256"
     }
+  }
+}
+
+resource "aws_s3_bucket_versioning" "archive" {
+  count  = var.create_archive_bucket ? 1 : 0
+  bucket = aws_s3_bucket.archive[0].bucket
+
+  versioning_configuration {
+    status = "Enabled"
   }
 }
 
@@ -119,6 +132,18 @@ resource "aws_s3_bucket_lifecycle_configuration" "archive" {
   }
 
   rule {
+    id     = "versions"
+    status = "Enabled"
+    filter {}
+    noncurrent_version_expiration {
+      noncurrent_days = 7
+    }
+    expiration {
+      expired_object_delete_marker = true
+    }
+  }
+
+  rule {
     id     = "uploads"
     status = "Enabled"
     filter {}
@@ -132,11 +157,18 @@ resource "aws_s3_bucket_lifecycle_configuration" "archive" {
 # several regions add others, which Terraform would delete.
 resource "aws_security_group" "cluster" {
   name_prefix = "${local.name}-"
+  tags        = var.tags
   description = "etcd cluster ${var.cluster_name}"
   vpc_id      = var.vpc_id
 
   lifecycle {
     create_before_destroy = true
+    ignore_changes        = [name_prefix, description] # so they keep the first name of the cluster
+
+    postcondition {
+      condition     = self.description == "etcd cluster ${var.cluster_name}"
+      error_message = "A new cluster_name would create an empty cluster, and delete the old one. Keep the name, or use a second module with restore_from."
+    }
   }
 }
 
@@ -177,6 +209,7 @@ resource "aws_vpc_security_group_egress_rule" "all" {
 
 resource "aws_iam_role" "instance" {
   name_prefix = substr("${local.name}-", 0, 38)
+  tags        = var.tags
   assume_role_policy = jsonencode({
     Version = "2012-10-17"
     Statement = [{
@@ -185,6 +218,8 @@ resource "aws_iam_role" "instance" {
       Action    = "sts:AssumeRole"
     }]
   })
+
+  permissions_boundary = var.permissions_boundary
 }
 
 resource "aws_iam_role_policy" "instance" {
@@ -207,18 +242,38 @@ resource "aws_iam_role_policy" "instance" {
       [for s in [
         <% Restore %>
       ] : s if startswith(var.restore_from, "s3://")],
+      [for s in [
+        <% ReadSource %>
+      ] : s if startswith(var.release, "s3://")],
+      [for s in [
+        <% Logs %>
+      ] : s if var.cloudwatch],
+      [for s in [
+        <% Signal %>
+      ] : s if local.signal_stack != ""],
+      [for s in [
+        <% Login %>
+      ] : s if var.session_manager],
     )
   })
 }
 
+resource "aws_iam_role_policy_attachment" "more" {
+  count      = length(var.managed_policies)
+  role       = aws_iam_role.instance.name
+  policy_arn = var.managed_policies[count.index]
+}
+
 resource "aws_iam_instance_profile" "instance" {
   name_prefix = substr("${local.name}-", 0, 38)
+  tags        = var.tags
   role        = aws_iam_role.instance.name
 }
 
 # The members cannot renew their certificates without this key.
 resource "aws_kms_key" "authority" {
   count                    = var.tls ? 1 : 0
+  tags                     = var.tags
   description              = "Certificate authority of the etcd cluster ${var.cluster_name}"
   customer_master_key_spec = "RSA_3072"
   key_usage                = "SIGN_VERIFY"
@@ -237,6 +292,7 @@ resource "aws_kms_alias" "authority" {
 
 resource "aws_launch_template" "cluster" {
   name_prefix            = "${local.name}-"
+  tags                   = var.tags
   image_id               = try(data.aws_ssm_parameter.image[0].insecure_value, var.image_id)
   instance_type          = var.instance_type
   vpc_security_group_ids = [aws_security_group.cluster.id]
@@ -264,6 +320,26 @@ resource "aws_launch_template" "cluster" {
     }
   }
 
+  dynamic "block_device_mappings" {
+    for_each = compact([var.root_device])
+    content {
+      device_name = block_device_mappings.value
+      ebs {
+        encrypted  = true
+        kms_key_id = var.kms_key_arn
+      }
+    }
+  }
+
+  # The group ignores changes of its tags, so the instances get theirs from here.
+  dynamic "tag_specifications" {
+    for_each = length(var.tags) == 0 ? [] : ["instance", "volume"]
+    content {
+      resource_type = tag_specifications.value
+      tags          = var.tags
+    }
+  }
+
   user_data = base64encode(<<-EOT
     <% UserData %>
   EOT
@@ -285,6 +361,10 @@ resource "aws_launch_template" "cluster" {
     precondition {
       condition     = !var.create_archive_bucket || !local.spans_regions
       error_message = "A cluster in several regions needs an existing archive_bucket, the same in every region, or none: set create_archive_bucket to false."
+    }
+    precondition {
+      condition     = var.cloudwatch || "${var.alarm_email}${var.alarm_topic}" == ""
+      error_message = "Without cloudwatch there are no alarms. Leave alarm_email and alarm_topic empty."
     }
     precondition {
       condition     = var.tls || !var.role_certificates
@@ -348,15 +428,19 @@ resource "aws_autoscaling_group" "cluster" {
     default_result       = "CONTINUE"
   }
 
-  tag {
-    key                 = "Name"
-    value               = local.name
-    propagate_at_launch = true
+  dynamic "tag" {
+    for_each = merge({ Name = local.name }, var.tags)
+    content {
+      key                 = tag.key
+      value               = tag.value
+      propagate_at_launch = tag.key == "Name"
+    }
   }
 
   # Until the last instance has left, it needs its permissions and the network.
   depends_on = [
     aws_iam_role_policy.instance,
+    aws_iam_role_policy_attachment.more,
     aws_vpc_security_group_ingress_rule.members,
     aws_vpc_security_group_egress_rule.all,
   ]
@@ -367,3 +451,5 @@ resource "aws_autoscaling_group" "cluster" {
 }
 
 <% Balancer %>
+
+<% Monitoring %>

@@ -37,3 +37,8 @@ output "role_arn" {
   description = "Role of the instances"
   value       = aws_iam_role.instance.arn
 }
+
+output "alarm_topic" {
+  description = "SNS topic of the alarms, or none"
+  value       = coalesce(local.alarm_topic, "none")
+}

@@ -1,6 +1,6 @@
 variable "cluster_name" {
   type        = string
-  description = "Name of the cluster and first label of its DNS names, such as releaseetcd"
+  description = "Name of the cluster and first label of its DNS names, such as releaseetcd. It cannot be changed"
   validation {
     condition     = can(regex("^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", var.cluster_name))
     error_message = "Use lower case letters, digits and hyphens, at most 63."
@@ -76,7 +76,7 @@ variable "release_object_arn" {
   type        = string
   default     = ""
   nullable    = false
-  description = "ARN of the archive if release is s3://... The instances get permission to read it"
+  description = "ARN of another object in S3 that the instances may read. release needs none"
 }
 
 variable "image_id" {
@@ -195,4 +195,84 @@ variable "active_regions" {
   default     = []
   nullable    = false
   description = "All regions of a cluster in several regions, such as [\"eu-central-1\", \"eu-west-1\"]. Use the module once in each"
+}
+
+variable "alarm_email" {
+  type        = string
+  default     = ""
+  nullable    = false
+  description = "Address that gets the alarms, once you have confirmed the first e-mail"
+}
+
+variable "alarm_topic" {
+  type        = string
+  default     = ""
+  nullable    = false
+  description = "ARN of your SNS topic for the alarms. If empty, the module's topic"
+}
+
+variable "cloudwatch" {
+  type        = bool
+  default     = true
+  nullable    = false
+  description = "Send logs, events and metrics to CloudWatch, and create the alarms"
+}
+
+variable "metrics_cidr" {
+  type        = string
+  default     = ""
+  nullable    = false
+  description = "Source range of Prometheus, allowed to read metrics and status on port 2381"
+}
+
+variable "wait_for_cluster" {
+  type        = bool
+  default     = true
+  nullable    = false
+  description = "Complete the first apply only when the cluster serves and is archived. After a timeout, run etcd-appliance events --stack NAME"
+}
+
+variable "settings" {
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  description = "More variables for the daemon, such as ETCD_APPLIANCE_COMPACT_AFTER"
+  validation {
+    condition     = alltrue([for name, value in var.settings : can(regex("^[A-Za-z_][A-Za-z0-9_]*=[ -~]*$", "${name}=${value}"))])
+    error_message = "Use names of variables, and values of one line in ASCII."
+  }
+}
+
+variable "permissions_boundary" {
+  type        = string
+  default     = null
+  description = "ARN of the permissions boundary of the instance role"
+}
+
+variable "managed_policies" {
+  type        = list(string)
+  default     = []
+  nullable    = false
+  description = "ARNs of more policies for the instance role"
+}
+
+variable "session_manager" {
+  type        = bool
+  default     = true
+  nullable    = false
+  description = "Let operators log in to the instances with Session Manager"
+}
+
+variable "root_device" {
+  type        = string
+  default     = ""
+  nullable    = false
+  description = "Root device of the image, to encrypt that volume. It is /dev/xvda for Amazon Linux and Debian, and /dev/sda1 for Ubuntu"
+}
+
+variable "tags" {
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  description = "Tags for the resources, the instances and their volumes"
 }

@@ -1,0 +1,210 @@
+package drill
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+
+	"github.com/etcd-appliance/etcd-appliance/effects"
+)
+
+// Prefix starts the keys of all drills.
+const Prefix = "etcd-appliance-drill/"
+
+const (
+	writePause   = 100 * time.Millisecond
+	writeTimeout = 2 * time.Second
+	readTimeout  = 10 * time.Second
+)
+
+// client is an application that knows only the cluster's DNS name. It writes numbered keys, and
+// repeats each until it is acknowledged.
+type client struct {
+	url      string
+	tls      *tls.Config
+	resolver *net.Resolver
+	prefix   string // of this drill
+	stop     func() // ends the writes; nil while it does not write
+
+	mu      sync.Mutex
+	acked   int       // keys 0 to acked-1 are acknowledged
+	last    time.Time // of the last acknowledgement, or of the start; zero while it does not write
+	longest time.Duration
+	err     error // of the last attempt
+}
+
+// with calls a function with a new connection, which resolves the name again.
+func (c *client) with(url string, do func(*clientv3.Client) error) error {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return (&net.Dialer{Resolver: c.resolver}).DialContext(ctx, "tcp", address)
+	}
+	etcd, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{url}, TLS: c.tls, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
+	})
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	return do(etcd)
+}
+
+func (c *client) key(n int) string { return fmt.Sprintf("%s%08d", c.prefix, n) }
+
+// resume writes until [client.pause] is called.
+func (c *client) resume() {
+	if c.stop != nil {
+		return
+	}
+	c.mark(time.Now())
+	ctx, cancel := context.WithCancel(context.Background())
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for sleep(ctx, writePause) == nil {
+			err := c.with(c.url, func(etcd *clientv3.Client) error { return c.write(ctx, etcd) })
+			c.mu.Lock()
+			c.err = err
+			c.mu.Unlock()
+		}
+	})
+	c.stop = func() { cancel(); writing.Wait() }
+}
+
+func (c *client) pause() {
+	if c.stop != nil {
+		c.stop()
+		c.stop = nil
+		c.mark(time.Time{})
+	}
+}
+
+// write returns at the first failure. A pause does not cancel a write, which could then arrive later.
+func (c *client) write(ctx context.Context, etcd *clientv3.Client) (err error) {
+	for ; err == nil; err = sleep(ctx, writePause) {
+		n, _ := c.progress()
+		attempt, cancel := context.WithTimeout(clientv3.WithRequireLeader(context.WithoutCancel(ctx)), writeTimeout)
+		_, err := etcd.Put(attempt, c.key(n), c.key(n))
+		if cancel(); err != nil {
+			return err
+		}
+		c.mark(time.Now())
+		c.mu.Lock()
+		c.acked++
+		c.mu.Unlock()
+	}
+	return nil
+}
+
+// mark ends a gap, and sets when the next one starts.
+func (c *client) mark(next time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.longest, c.last = c.gap(), next
+}
+
+func (c *client) gap() time.Duration {
+	if c.last.IsZero() {
+		return c.longest
+	}
+	return max(c.longest, time.Since(c.last))
+}
+
+// lap returns the longest gap since the last call.
+func (c *client) lap() (longest time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	longest, c.longest = c.gap(), 0
+	return longest
+}
+
+func (c *client) progress() (acked int, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.acked, c.err
+}
+
+// awaitWrite waits until another write is acknowledged.
+func (c *client) awaitWrite(ctx context.Context) error {
+	c.resume()
+	before, _ := c.progress()
+	return until(ctx, writePause, func() error {
+		if acked, err := c.progress(); acked == before {
+			return errors.Join(fmt.Errorf("no write through %s is acknowledged", c.url), err)
+		}
+		return nil
+	})
+}
+
+// lost counts the acknowledged writes that a member lacks.
+func (c *client) lost(ctx context.Context, member string) (lost int, err error) {
+	acked, _ := c.progress()
+	out, err := c.do(ctx, member, clientv3.OpGet(c.key(0), clientv3.WithRange(c.key(acked))))
+	if err != nil {
+		return 0, fmt.Errorf("read the keys back from %s: %w", member, err)
+	}
+	lost = acked
+	for _, kv := range out.Responses[0].GetResponseRange().GetKvs() {
+		if string(kv.GetValue()) == string(kv.GetKey()) {
+			lost--
+		}
+	}
+	return lost, nil
+}
+
+// foreign counts the keys that belong neither to a drill nor to the daemons.
+func (c *client) foreign(ctx context.Context, member string) (int64, error) {
+	count := func(prefix string) clientv3.Op {
+		return clientv3.OpGet(prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	}
+	out, err := c.do(ctx, member, count(""), count(Prefix), count(effects.KeyPrefix))
+	if err != nil {
+		return 0, fmt.Errorf("count the keys: %w", err)
+	}
+	of := func(n int) int64 { return out.Responses[n].GetResponseRange().GetCount() }
+	return of(0) - of(1) - of(2), nil
+}
+
+func (c *client) deleteKeys(ctx context.Context, member string) error {
+	_, err := c.do(ctx, member, clientv3.OpDelete(c.prefix, clientv3.WithPrefix()))
+	return err
+}
+
+// do runs one transaction.
+func (c *client) do(ctx context.Context, member string, ops ...clientv3.Op) (out *clientv3.TxnResponse, err error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	err = c.with(member, func(etcd *clientv3.Client) error {
+		out, err = etcd.Txn(ctx).Then(ops...).Commit()
+		return err
+	})
+	return out, err
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}
+
+// until waits for a condition. When ctx ends, it returns what was missing last.
+func until(ctx context.Context, pause time.Duration, missing func() error) error {
+	for {
+		err := missing()
+		if err == nil {
+			return nil
+		}
+		if ended := sleep(ctx, pause); ended != nil {
+			return fmt.Errorf("%w (%w)", err, ended)
+		}
+	}
+}

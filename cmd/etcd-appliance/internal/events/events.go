@@ -1,0 +1,74 @@
+// Package events condenses the decisions of a daemon to what an operator wants to know the next morning.
+package events
+
+import (
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Event is one line of etcd-appliance events. It is stored in CloudWatch, so fields are only added.
+type Event struct {
+	Time     time.Time   `json:"time"`
+	Kind     Kind        `json:"kind"`
+	Instance string      `json:"instance,omitempty"` // whose daemon has seen or decided it
+	By       string      `json:"by,omitempty"`       // who has run the command
+	What     string      `json:"what"`
+	Why      string      `json:"why,omitempty"`
+	Report   states.Code `json:"report,omitempty"`
+}
+
+// Kind is the stable code of an event.
+type Kind string
+
+// The kinds of events.
+const (
+	Instance Kind = "instance"
+	Cluster  Kind = "cluster"
+	Member   Kind = "member"
+	Leader   Kind = "leader"
+	Upgrade  Kind = "upgrade"
+	Restore  Kind = "restore"
+	Raised   Kind = "raised"
+	Cleared  Kind = "cleared"
+	Command  Kind = "command"
+)
+
+// Text returns what has happened, why, and on whose command.
+func (e *Event) Text() string {
+	text := e.What
+	if e.Why != "" {
+		text += " (" + e.Why + ")"
+	}
+	if e.By != "" {
+		text += ", by " + e.By
+	}
+	return text
+}
+
+// Printable replaces control characters, so that text from other programs cannot move the cursor of a terminal.
+func Printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, s)
+}
+
+// Merge returns the events of all lists, the oldest first. It drops copies: a request whose
+// response was lost is sent again.
+func Merge(lists ...[]Event) []Event {
+	seen := map[Event]bool{}
+	all := slices.DeleteFunc(slices.Concat(lists...), func(e Event) bool {
+		e.Time = e.Time.UTC()
+		known := seen[e]
+		seen[e] = true
+		return known
+	})
+	slices.SortStableFunc(all, func(a, b Event) int { return a.Time.Compare(b.Time) })
+	return all
+}

@@ -1,0 +1,207 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+)
+
+// GroupPrefix and the name of a cluster are the name of its group in the templates.
+const GroupPrefix = "etcd-cluster-"
+
+// Stack is the cluster that --stack names.
+type Stack struct {
+	Name, Region string
+	Group        string // empty if it no longer exists
+
+	clients   awsclient.Clients
+	instances []ec2types.Instance // that run, the oldest first
+}
+
+var remote *Stack
+
+// Remote returns the stack that the command has named. It is nil without one, and on its instances.
+func Remote() *Stack { return remote }
+
+// UseStack finds a cluster by the name of its CloudFormation stack, its own name, or its group's.
+// The settings come from the group and not from the log, to which many roles of an account may write.
+// here are the settings of this machine.
+func UseStack(ctx context.Context, name string, here *config.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	settings, err := awsclient.Settings(ctx)
+	if errors.Is(err, awsclient.ErrNoRegion) {
+		return cli.WithHint(err, "set AWS_REGION to the region of the stack")
+	}
+	if err != nil {
+		return err
+	}
+	s := &Stack{Name: name, Region: settings.Region}
+	group, err := s.findGroup(ctx)
+	if err != nil || group != nil && isHere(group, here) {
+		return err
+	}
+	variables := map[string]string{}
+	if group != nil {
+		s.Group = *group.AutoScalingGroupName
+		if variables, err = variablesOf(ctx, settings, group); err != nil {
+			return err
+		}
+	} else if cluster, err := config.ParseClusterName(strings.TrimPrefix(name, GroupPrefix)); err == nil {
+		variables["ETCD_APPLIANCE_LOG_GROUP"] = cloudwatch.GroupOf(cluster)
+	}
+	config.UseStack(name, variables)
+	remote = s
+	return s.Refresh(ctx)
+}
+
+// Missing returns the error for a stack without a group.
+func (s *Stack) Missing() error {
+	return cli.WithHint(fmt.Errorf("no stack, cluster or auto-scaling group is named %q in %s", s.Name, s.Region),
+		"check AWS_REGION and AWS_PROFILE; aws autoscaling describe-auto-scaling-groups lists the groups")
+}
+
+// findGroup refuses a name that fits two groups, because a command may terminate instances.
+func (s *Stack) findGroup(ctx context.Context) (found *types.AutoScalingGroup, err error) {
+	for _, in := range []*autoscaling.DescribeAutoScalingGroupsInput{
+		{AutoScalingGroupNames: []string{GroupPrefix + s.Name, s.Name}},
+		{Filters: []types.Filter{{Name: aws.String("tag:aws:cloudformation:stack-name"), Values: []string{s.Name}}}},
+	} {
+		for pages := autoscaling.NewDescribeAutoScalingGroupsPaginator(&s.clients, in); pages.HasMorePages(); {
+			page, err := pages.NextPage(ctx)
+			if err != nil {
+				return nil, fmt.Errorf("find the group of %s: %w", s.Name, err)
+			}
+			for i := range page.AutoScalingGroups {
+				g := &page.AutoScalingGroups[i]
+				if found != nil && *found.AutoScalingGroupName != *g.AutoScalingGroupName {
+					return nil, cli.WithHint(fmt.Errorf("%q fits the groups %s and %s", s.Name, *found.AutoScalingGroupName, *g.AutoScalingGroupName),
+						"give the name of the group")
+				}
+				found = g
+			}
+		}
+	}
+	return found, nil
+}
+
+// isHere reports whether the daemon of this machine belongs to a group. It may have no data yet.
+func isHere(g *types.AutoScalingGroup, c *config.Config) bool {
+	if _, err := os.Stat(c.DataDir); err != nil {
+		return false
+	}
+	if id := datadir.Peek(c.DataDir).Inspect().Name; id != "" {
+		return slices.ContainsFunc(g.Instances, func(i types.Instance) bool { return aws.ToString(i.InstanceId) == id })
+	}
+	return *g.AutoScalingGroupName == cmp.Or(c.Group, GroupPrefix+c.ClusterName)
+}
+
+// variablesOf returns the settings of a group's daemons: those of its user data, unless a tag has the same name.
+func variablesOf(ctx context.Context, settings aws.Config, g *types.AutoScalingGroup) (map[string]string, error) {
+	text, err := userDataOf(ctx, settings, g)
+	if err != nil {
+		return nil, fmt.Errorf("read the launch template of %s: %w", *g.AutoScalingGroupName, err)
+	}
+	v := config.VariablesIn(text)
+	for _, tag := range g.Tags {
+		v[aws.ToString(tag.Key)] = aws.ToString(tag.Value)
+	}
+	if cmp.Or(v["ETCD_APPLIANCE_HOSTED_ZONE"], v["HOSTED_ZONE"], v["ETCD_APPLIANCE_BUCKET"]) == "" {
+		return nil, cli.WithHint(fmt.Errorf("the user data of the group %s has no settings of etcd-appliance", *g.AutoScalingGroupName),
+			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: docs/operations.md#from-your-own-machine")
+	}
+	v["ETCD_APPLIANCE_AUTHORITY_KEY"] = cmp.Or(v[effects.KeyTag], v["ETCD_APPLIANCE_AUTHORITY_KEY"]) // secure and rekey set the tag
+	v["ETCD_APPLIANCE_GROUP"] = *g.AutoScalingGroupName
+	v["ETCD_APPLIANCE_CLUSTER_NAME"] = cmp.Or(v["ETCD_APPLIANCE_CLUSTER_NAME"], *g.AutoScalingGroupName)
+	return v, nil
+}
+
+func userDataOf(ctx context.Context, settings aws.Config, g *types.AutoScalingGroup) (string, error) {
+	t := g.LaunchTemplate
+	if mixed := g.MixedInstancesPolicy; mixed != nil && mixed.LaunchTemplate != nil {
+		t = mixed.LaunchTemplate.LaunchTemplateSpecification
+	}
+	if t == nil || t.LaunchTemplateId == nil {
+		return "", nil
+	}
+	out, err := ec2.NewFromConfig(settings).DescribeLaunchTemplateVersions(ctx, &ec2.DescribeLaunchTemplateVersionsInput{
+		LaunchTemplateId: t.LaunchTemplateId, Versions: []string{cmp.Or(aws.ToString(t.Version), "$Default")},
+	})
+	if err != nil || len(out.LaunchTemplateVersions) == 0 || out.LaunchTemplateVersions[0].LaunchTemplateData == nil {
+		return "", err
+	}
+	text, err := base64.StdEncoding.DecodeString(aws.ToString(out.LaunchTemplateVersions[0].LaunchTemplateData.UserData))
+	return string(text), err
+}
+
+// Refresh reads which instances run. Auto Scaling notices a terminated one only after minutes, so it queries EC2.
+func (s *Stack) Refresh(ctx context.Context) error {
+	if s.instances = nil; s.Group == "" {
+		return nil
+	}
+	pages := ec2.NewDescribeInstancesPaginator(&s.clients, &ec2.DescribeInstancesInput{Filters: []ec2types.Filter{
+		{Name: aws.String("tag:aws:autoscaling:groupName"), Values: []string{s.Group}},
+		{Name: aws.String("instance-state-name"), Values: []string{"running"}},
+	}})
+	for pages.HasMorePages() {
+		page, err := pages.NextPage(ctx)
+		if err != nil {
+			return fmt.Errorf("list the instances of %s: %w", s.Group, err)
+		}
+		for _, r := range page.Reservations {
+			s.instances = append(s.instances, r.Instances...)
+		}
+	}
+	slices.SortStableFunc(s.instances, func(a, b ec2types.Instance) int { return aws.ToTime(a.LaunchTime).Compare(aws.ToTime(b.LaunchTime)) })
+	return nil
+}
+
+// Runs reports whether an instance of the group runs.
+func (s *Stack) Runs(id string) bool {
+	return slices.ContainsFunc(s.instances, func(i ec2types.Instance) bool { return aws.ToString(i.InstanceId) == id })
+}
+
+// members returns the client URLs of the running instances.
+func (s *Stack) members(c *config.Config) (urls []string, err error) {
+	for _, address := range s.addresses(c) {
+		urls = append(urls, scheme(c.TLS.Clients.CA != "")+address)
+	}
+	if len(urls) == 0 {
+		err = cli.WithHint(fmt.Errorf("no instance of %s runs", s.Group), "etcd-appliance events shows what happened")
+	}
+	return urls, err
+}
+
+func (s *Stack) addresses(c *config.Config) (list []string) {
+	for i := range s.instances {
+		host := s.instances[i].PrivateIpAddress
+		if c.Address == config.PublicAddress {
+			host = s.instances[i].PublicIpAddress
+		}
+		if host != nil {
+			list = append(list, net.JoinHostPort(*host, strconv.Itoa(c.ClientPort)))
+		}
+	}
+	return list
+}

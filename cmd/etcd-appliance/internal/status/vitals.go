@@ -1,0 +1,95 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// HeartbeatEvery is half the period of the alarms, so that no period is without data.
+const HeartbeatEvery = 30 * time.Second
+
+// restoreNews is how long a restore raises its alarm.
+const restoreNews = 5 * time.Minute
+
+// Vitals are the metrics in CloudWatch, by their names there.
+type Vitals struct {
+	Serving    int      // 1 if clients can write through this member
+	Problems   int      // conditions that need an operator if they last
+	Restored   int      // 1 if this instance has just restored the cluster
+	ArchiveAge *float64 `json:",omitempty"` // seconds; only from the daemon that writes the archive
+}
+
+// Vitals returns the metrics of a snapshot.
+func (b *Board) Vitals(s *Snapshot) Vitals {
+	now, f := b.Now(), &s.Facts
+	alive, _ := s.Alive(now)
+	disk := s.disk()
+	expires := slices.ContainsFunc(b.certified(), func(c Certificate) bool { return grade(now, c) != Good })
+	restored := slices.ContainsFunc(s.Events, func(e events.Event) bool { return e.Kind == events.Restore && now.Sub(e.Time) < restoreNews })
+	v := Vitals{
+		Serving:  countTrue(s.takesWrites(now)),
+		Problems: len(s.Decision.Reports) + countTrue(!alive, expires, disk != nil && disk.Mark() != "", s.lacksVoters()),
+		Restored: countTrue(restored),
+	}
+	if f.Archive.Running && !f.Archive.Complete.IsZero() {
+		v.ArchiveAge = new(now.Sub(f.Archive.Complete).Round(time.Second).Seconds())
+	}
+	return v
+}
+
+func countTrue(conditions ...bool) int {
+	return len(slices.DeleteFunc(conditions, func(holds bool) bool { return !holds }))
+}
+
+func (s *Snapshot) takesWrites(now time.Time) bool {
+	return s.TakesClients(now) && s.Facts.Local().Alarm == ""
+}
+
+// lacksVoters reports whether the leader has fewer healthy voters than the group wants. No report
+// covers an instance that AWS cannot launch.
+func (s *Snapshot) lacksVoters() bool {
+	return s.Decision.To == states.LeadingHousekeeping && s.healthyVoters() < s.Facts.Group.Desired
+}
+
+func (s *Snapshot) healthyVoters() (n int) {
+	for i := range s.Facts.Cluster.Members {
+		if m := &s.Facts.Cluster.Members[i]; !m.Learner && m.Health == states.Yes {
+			n++
+		}
+	}
+	return n
+}
+
+// Summary changes when an observer should get a new status immediately.
+type Summary struct {
+	state                            states.State
+	serving, ready, archived, locked bool
+	reports, members, healthy        int
+	drift                            states.Fact
+}
+
+// Summary returns the summary of a snapshot.
+func (b *Board) Summary(s *Snapshot) Summary {
+	now, f := b.Now(), &s.Facts
+	ready, _ := s.Ready(now)
+	return Summary{
+		s.Decision.To, s.takesWrites(now), ready, !f.Archive.Complete.IsZero(), f.Cluster.Upgrade.Lock.Owner != "",
+		len(s.Decision.Reports), len(f.Cluster.Members), s.healthyVoters(), b.dns(s).Drift.Is,
+	}
+}
+
+// IsComplete reports whether this is the leader of a cluster that has all its voters, is in DNS,
+// and can be restored from its archive.
+func (b *Board) IsComplete(s *Snapshot) bool {
+	if s == nil || s.Decision.To != states.LeadingHousekeeping || !s.takesWrites(b.Now()) {
+		return false
+	}
+	f := &s.Facts
+	whole := f.Group.Known == states.Yes && !s.lacksVoters() && f.Group.Hook.Holds != states.Launching
+	published := !f.DNS.Configured || b.dns(s).Drift.Is == states.No
+	archived := !f.Archive.Configured || !f.Archive.Complete.IsZero() && f.Archive.Error == ""
+	return whole && published && archived
+}
