@@ -4,7 +4,6 @@
 version: "2"
 
 run:
-  timeout: 10m
   modules-download-mode: readonly
 
 linters:
