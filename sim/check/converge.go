@@ -22,6 +22,7 @@ type Quiet struct {
 	check   *Checker
 	world   *world.World
 	begun   time.Duration
+	lingers time.Duration         // how long the fault "large data" still acts then, on a transfer that has started
 	pending string                // what the cluster still lacks; empty: it is whole
 	since   map[due]time.Duration // when something became due that is not done yet
 	upgrade time.Duration         // when nothing but the upgrade was left to do; 0: not yet
@@ -51,6 +52,9 @@ func (q *Quiet) remember() {
 func (c *Checker) Converge() (took time.Duration, excused string) {
 	w := c.world
 	q := &Quiet{check: c, world: w, begun: w.Now, since: map[due]time.Duration{}}
+	for _, n := range w.Nodes {
+		q.lingers = max(q.lingers, n.Etcd.TransferLeft())
+	}
 	w.Trace.Say("", "all faults end: the cluster must become whole")
 	for q.pending = c.Pending(); q.pending != ""; q.pending = c.Pending() {
 		if e, why := c.beyondRecovery(); c.excuses(e, e != nil && w.Now-q.begun > 2*time.Minute) {
@@ -76,7 +80,7 @@ func (c *Checker) Converge() (took time.Duration, excused string) {
 
 // converges is L1 until the cluster is whole, and staysWhole after that.
 func converges(q *Quiet) error {
-	if q.world.Now-q.begun > ConvergeWithin {
+	if q.world.Now-q.begun-q.lingers > ConvergeWithin {
 		return fmt.Errorf("not whole %s after the last fault: %s", ConvergeWithin, q.pending)
 	}
 	return nil

@@ -222,3 +222,11 @@ func (c *Cluster) serverOf(id uint64) *process {
 	}
 	return nil
 }
+
+// TransferLeft returns how long the server still receives the snapshot that is under way.
+func (n *Node) TransferLeft() time.Duration {
+	if n.proc == nil || n.proc.syncs.IsZero() {
+		return 0
+	}
+	return max(0, n.proc.syncs.Sub(n.world.Now()))
+}
