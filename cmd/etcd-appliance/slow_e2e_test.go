@@ -39,8 +39,7 @@ func slowDisk(t *testing.T, pid int, by time.Duration) {
 }
 
 // The leader's disk becomes slow. The cause is named, the leadership moves to a fast disk, and no write fails.
-func TestSlowDisk_LeaderMovesAway(t *testing.T) {
-	t.Parallel()
+func TestSlowDisk_LeaderMovesAway(t *testing.T) { // not parallel: it measures time
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7"}, 3)
