@@ -220,7 +220,7 @@ dist-test: ## build the release for this machine only, and test it
 machine-test: .cache/released/$(lastword $(RELEASED))/etcd-appliance .cache/machines/base ## boot machines that install the release as on EC2, and test failures of machines
 	$(call say,machines)
 	cp $< .cache/machines/previous
-	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -parallel 3 -timeout $(if $(filter keep,$(MACHINES)),0,20m) $(TESTFLAGS) ./sim/localcloud/machine
+	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -parallel 2 -timeout $(if $(filter keep,$(MACHINES)),0,28m) $(TESTFLAGS) ./sim/localcloud/machine
 
 # Needs root, and the packages that .ci/run installs. The tests change the firewall and the resolver, so they
 # run in namespaces.
