@@ -13,6 +13,9 @@ func (t *turn) recoverCluster(v *verdict) {
 	if t.RecoverAfter == 0 || t.joinsExisting() || t.Cluster.Known != No || t.Claim.Store == ClaimNowhere {
 		return
 	}
+	if t.State == Leaving && !t.canOutliveCluster() {
+		return
+	}
 	atMost(&v.needs.Group, slow)
 	if !t.quorumTerminated() {
 		return
@@ -32,6 +35,12 @@ func (t *turn) recoverCluster(v *verdict) {
 		v.why += "replacing the cluster, with the data of this instance"
 		v.commands = append(v.commands, replace)
 	}
+}
+
+// canOutliveCluster reports whether a terminating member has the time to start the next cluster. If it
+// has the newest data, all other instances wait for it.
+func (t *turn) canOutliveCluster() bool {
+	return t.Group.Hook.Holds == Terminating && t.hasTimeToRestore() && t.origin() == continues
 }
 
 // stageRecovery prepares the data for a claim. No member stops before that has succeeded.
