@@ -39,18 +39,27 @@ func (t *turn) listSelfInClaim(v *verdict) {
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
 }
 
-// unlistSelfInClaim takes an instance without data off the claim, once no server has answered for a
-// while. No other instance can see that its disk is empty, so two such instances would wait for each
-// other forever, instead of restoring the cluster. That closes a claim which the leader has left open.
+// unlistSelfInClaim takes an instance without data off the claim. No other instance can see that its
+// disk is empty, so they would wait for it forever, instead of restoring or recovering the cluster.
+// That closes a claim which the leader has left open.
 func (t *turn) unlistSelfInClaim(v *verdict) {
 	old := &t.Claim.Record
 	listed := t.Claim.Exists == Yes && (old.State == ClaimFormed || t.blocksFounding()) && old.Has(t.Self.ID) && len(old.Members) > 1
-	quiet := t.Now.Sub(later(t.entered, t.LastServer)) >= reportAfter && t.silentPeer() == ""
-	if !listed || !quiet || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.restoresAfterLoss() {
+	if !listed || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.isAwaitedInVain() {
 		return
 	}
 	want := *old
 	want.State, want.ClusterID, want.Minor = ClaimFormed, old.Cluster(t.PeerTLS, t.PeerPort), MinorVersion{}
 	want.Members = slices.DeleteFunc(slices.Clone(old.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
+}
+
+// isAwaitedInVain reports whether the daemons would replace the cluster, if they knew that this
+// instance has no data.
+func (t *turn) isAwaitedInVain() bool {
+	if t.State == Joining {
+		isLost := t.Cluster.Known == No && t.Now.Sub(t.Cluster.Lost) >= reportAfter
+		return t.RecoverAfter != 0 && isLost && t.quorumTerminated()
+	}
+	return t.restoresAfterLoss() && t.Now.Sub(later(t.entered, t.LastServer)) >= reportAfter && t.silentPeer() == ""
 }
