@@ -3,6 +3,8 @@ package states
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -92,4 +94,17 @@ func (t *turn) newToken() string { return t.tokenAt(t.Now) }
 
 func (t *turn) tokenAt(at time.Time) string {
 	return fmt.Sprintf("%s-%s-%d", t.Name, t.Self.ID, at.Unix())
+}
+
+// isEarlierToken reports whether both tokens have a time, and the first is from before the second.
+func isEarlierToken(a, b string) bool {
+	secondOf := func(token string) int64 {
+		for _, part := range slices.Backward(strings.Split(token, "-")) { // a suffix says who has made it
+			if second, err := strconv.ParseInt(part, 10, 64); err == nil {
+				return second
+			}
+		}
+		return 0
+	}
+	return secondOf(a) > 0 && secondOf(a) < secondOf(b)
 }

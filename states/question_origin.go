@@ -48,6 +48,9 @@ func (t *turn) isRestoredTooLate() bool {
 	if !d.Restored || d.Joined || c.Known != Yes || c.Exists != Yes || c.Foreign != "" {
 		return false
 	}
+	if t.Archive.Replaced == 0 && isEarlierToken(c.Record.Token, d.Token) { // an earlier daemon has restored it
+		return false
+	}
 	claimed := c.Record.Cluster(t.PeerTLS, t.PeerPort)
 	return claimed != d.Cluster && claimed != t.Archive.Replaced
 }

@@ -143,6 +143,9 @@ func (d *Dir) Inspect() states.Disk {
 	defer d.mu.Unlock()
 	rec, recErr := d.readRecord()
 	disk := states.Disk{Minor: rec.minor(), Name: rec.Name, Address: rec.Address, Joined: rec.Joined, Restored: rec.Restored, Own: d.host.wrote(rec), Encryption: d.encryption()}
+	if rec.Restored {
+		disk.Token = rec.Token
+	}
 	why := d.mounted()
 	if why != nil {
 		disk.Error = why.Error()

@@ -62,6 +62,9 @@ func (v diskView) Inspect() states.Disk {
 			s.MarkedBy = d.markedBy
 		}
 	}
+	if d.restored {
+		s.Token = d.token
+	}
 	if v.Key != "" && !d.keyed && d.state == states.DiskMember {
 		s.Encryption = states.Unencrypted
 	}

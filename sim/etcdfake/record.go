@@ -8,6 +8,7 @@ type record struct {
 	name, address string
 	joined        bool
 	restored      bool   // for a new cluster, until it is a voter
+	token         string // of that cluster
 	recorded      uint64 // member ID; 0 until it is a voter
 	voters        string // the instances that are voters, with spaces between them
 	known         string // the same with their member IDs
