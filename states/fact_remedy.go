@@ -27,6 +27,7 @@ const (
 	RestoreLatest Action = "restore"
 	RestoreBackup Action = "restore_backup"
 	Approve       Action = "approve"
+	Revive        Action = "revive"
 	Terminate     Action = "terminate"
 	Replace       Action = "replace"
 	SaveData      Action = "save_data"
@@ -46,6 +47,7 @@ var instructions = map[Action]string{
 	RestoreLatest: "If no member's data can be repaired, run `etcd-appliance restore --cluster` on INSTANCE.",
 	RestoreBackup: "Run `etcd-appliance restore --cluster FILE` on INSTANCE. Without a backup, start an empty cluster.",
 	Approve:       "Inspect the restored data, and approve it with `etcd-appliance restore --cluster` on INSTANCE.",
+	Revive:        "Run `systemctl restart etcd-appliance` on INSTANCE, or reboot it. Terminate it only if neither helps.",
 	Terminate:     "If you cannot repair INSTANCE, terminate it.",
 	Replace:       "While the other members are healthy, terminate the instance through its group.",
 	SaveData:      "Stop the termination if you can. Otherwise copy the instance's data directory to another machine.",
@@ -70,6 +72,7 @@ var actions = map[Code][]Action{
 	ClaimConflict:        {Correct},
 	ClusterNotFormed:     {Investigate},
 	CommandFailing:       {Investigate},
+	DaemonSilent:         {Revive},
 	DataKept:             {ReviewKept},
 	DataLost:             {Wait},
 	DataSwapped:          {StartMembers, Recover},

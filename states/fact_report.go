@@ -85,10 +85,19 @@ const (
 	WaitingForFiles  Code = "waiting_for_files"
 )
 
+// DaemonSilent is the code of a running instance whose daemon shows no status. An observer reports it.
+const DaemonSilent Code = "daemon_silent"
+
+// Silence returns the report for such an instance.
+func Silence(instance string) Report {
+	text := "the daemon of " + instance + " is down, or cannot be reached: it repairs and archives nothing"
+	return Report{DaemonSilent, text, Remedy{Revive, instance}}
+}
+
 // Codes returns all codes, sorted.
 func Codes() []Code {
 	return []Code{
-		ArchiveBehind, ArchiveDamaged, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
+		ArchiveBehind, ArchiveDamaged, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DaemonSilent, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
 		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, HookFailing, HookMissing, InstanceWarned,
 		JoinBlocked, JoinSlow, MemberIsolated, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
 		RestartBlocked, RestoreFailed, SecurityGroupFailing, SettingsRefused, TagInvalid, TerminationUnsafe, AllLost, TwoClusters, UpgradeBlocked, UpgradeFailed, UpgradeLockHeld, UpgradeSlow,

@@ -48,7 +48,7 @@ var (
 	migrationCanceled      = newExcuse("C14", "only external members stay, so no address can replace those in DNS")
 	restartsUnaware        = newExcuse("C14", "the server is stopped under the upgrade lock, which the daemon releases once it has learned of the termination")
 	majorityOfDataLost     = newExcuse("L1", "faults have left less than a majority of the data, and recover cannot be used: there is no claim, or etcd is older than 3.1")
-	hungMayBeMember        = newExcuse("L1", "there is no quorum, and an instance that may have newer data hangs while its group takes it for healthy")
+	hungMayBeMember        = newExcuse("L1", "there is no quorum, an instance that may have newer data hangs while its group takes it for healthy, and recover cannot be used")
 	noMajorityAgrees       = newExcuse("L1", "faults have left members with different data, and no majority")
 	emptyOrDown            = newExcuse("L1", "a member was forced, and instances without readable data look like a majority that is down")
 	lostBeforeForming      = newExcuse("L1", "faults have destroyed data, or made every instance hang, before the cluster had formed")
@@ -62,7 +62,7 @@ var (
 )
 
 // hasRemedy reports whether an operator who follows the reports must repair the cluster.
-func (e *excuse) hasRemedy() bool { return e == majorityOfDataLost }
+func (e *excuse) hasRemedy() bool { return e == majorityOfDataLost || e == hungMayBeMember }
 
 // excuses reports whether an excuse applies, and counts it if it does.
 func (c *Checker) excuses(e *excuse, applies bool) bool {

@@ -26,7 +26,7 @@ const (
 )
 
 // followed are the remedies that he can carry out, the most urgent first.
-var followed = []states.Action{states.Terminate, states.Approve, states.Recover, states.RestoreLatest, states.RestoreBackup, states.CheckOthers}
+var followed = []states.Action{states.Revive, states.Terminate, states.Approve, states.Recover, states.RestoreLatest, states.RestoreBackup, states.CheckOthers}
 
 // OnCall is an operator who has been paged.
 type OnCall struct {
@@ -87,8 +87,8 @@ func (o *OnCall) look() {
 // read returns the advice that has stood for long enough.
 func (o *OnCall) read() (due []advice) {
 	since := map[advice]time.Duration{}
-	for _, n := range o.world.Running() {
-		for _, r := range n.Daemon.Reported() {
+	for _, n := range o.world.Nodes {
+		for _, r := range shown(n) {
 			a := advice{r.Remedy(), n}
 			first, seen := o.since[a]
 			if since[a] = o.world.Now; seen {
@@ -103,6 +103,18 @@ func (o *OnCall) read() (due []advice) {
 	return due
 }
 
+// shown returns the reports that status shows for an instance.
+func shown(n *world.Node) []states.Report {
+	switch {
+	case n.Terminated:
+	case n.On:
+		return n.Daemon.Reported()
+	case n.Hung:
+		return []states.Report{states.Silence(n.ID)}
+	}
+	return nil
+}
+
 func (o *OnCall) follow(a advice) {
 	w, on := o.world, a.from
 	if named := w.Node(a.Instance); named != nil && named.On {
@@ -111,7 +123,7 @@ func (o *OnCall) follow(a advice) {
 	w.Trace.Say("", "the operator follows the remedy %s", a.Action)
 	serves := slices.ContainsFunc(w.Running(), (*world.Node).Serves)
 	switch {
-	case a.Action == states.Terminate:
+	case a.Action == states.Revive, a.Action == states.Terminate:
 		o.repairOrTerminate(a.Instance)
 	case a.Action == states.Approve:
 		o.run(on, &world.Order{})
