@@ -213,6 +213,10 @@ func (r *restoration) supersedes(ctx context.Context, p *Plan, data archiver.Dat
 	better, err := archiver.Supersedes(ctx, r.Archive, p.From.Cluster, data)
 	if err != nil {
 		p.Missing = append(p.Missing, "the archive cannot be read, and may have later changes: "+err.Error())
+	} else if better == nil {
+		if lacks := archiver.ForkWarning(ctx, r.Archive, p.From.Cluster, data); lacks != "" {
+			p.Missing, p.NeedsPerson = append(p.Missing, lacks), true
+		}
 	}
 	return better
 }

@@ -75,3 +75,20 @@ func (p *Plan) contradictsKeys(ctx context.Context, path string) (differs bool, 
 	})
 	return differs, err
 }
+
+// EndsElsewhere reports whether a database file that reaches the plan's revision is known to have
+// another history: that revision differs. It reads one object, and builds nothing.
+func (p *Plan) EndsElsewhere(ctx context.Context, path string) (bool, error) {
+	if p.Base.Revision < p.Revision {
+		return p.Contradicts(ctx, path, p.Revision-1)
+	}
+	var h SnapshotHeader
+	if _, err := header(ctx, p.Store, p.Base.Name, &h); err != nil || h.Present == nil {
+		return false, err
+	}
+	own, err := HashFile(path, h.Present.Revision, h.Present.Compact)
+	if errors.Is(err, ErrCompacted) {
+		return false, nil
+	}
+	return err == nil && own.Hash != h.Present.Hash, err
+}

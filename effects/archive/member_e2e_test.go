@@ -32,6 +32,7 @@ type memberData interface {
 	archiver.Database
 	Missing() []string
 	Diverges(context.Context, *archive.Plan) (bool, error)
+	IsForked(context.Context, *archive.Plan) (bool, error)
 }
 
 func databaseOf(etcd string) string { return filepath.Join(etcd, "member", "snap", "db") }
@@ -254,6 +255,9 @@ func TestMember_DivergesFromArchive(t *testing.T) {
 		for plan, want := range map[*archive.Plan]bool{before: false, events: differs, snapshot: differs} {
 			if got, err := data.(memberData).Diverges(ctx, plan); err != nil || got != want {
 				t.Errorf("revisions %d to %d: %t, want %t: %v", plan.Base.Revision, plan.Revision, got, want, err)
+			}
+			if got, err := data.(memberData).IsForked(ctx, plan); err != nil || got != want {
+				t.Errorf("the end of revisions %d to %d: %t, want %t: %v", plan.Base.Revision, plan.Revision, got, want, err)
 			}
 		}
 	}

@@ -21,6 +21,11 @@ func (r *restorer) kept(ctx context.Context, cluster uint64) (data Database, lea
 	if r.ports.Archived {
 		better, err = Supersedes(ctx, r.ports.Store, cluster, data)
 	}
+	if r.ports.Archived && better == nil && err == nil {
+		if lacks := ForkWarning(ctx, r.ports.Store, cluster, data); lacks != "" {
+			r.ports.Log.Error().Msg(lacks)
+		}
+	}
 	if err != nil {
 		data.Close()
 		return nil, 0, err
@@ -51,6 +56,29 @@ func Supersedes(ctx context.Context, store archive.Store, cluster uint64, data D
 		return nil, err
 	}
 	return last, nil
+}
+
+// ForkWarning returns a sentence if data that the archive does not supersede has another history than
+// the archive; else nothing. A member that was forced reuses the revisions of the cluster it has left.
+func ForkWarning(ctx context.Context, store archive.Store, cluster uint64, data Database) string {
+	member, isMember := data.(interface {
+		IsForked(context.Context, *archive.Plan) (bool, error)
+	})
+	if !isMember {
+		return ""
+	}
+	last, err := LastPlan(ctx, store, cluster)
+	isForked := false
+	if err == nil && last != nil && last.Revision <= data.Revision() {
+		isForked, err = member.IsForked(ctx, last)
+	}
+	switch {
+	case err != nil:
+		return "the archive cannot be compared with this data, and may have other writes: " + err.Error()
+	case isForked:
+		return fmt.Sprintf("the archive has writes up to revision %d that this data lacks, as after --force-new-cluster: to use those instead, run etcd-appliance restore --cluster", last.Revision)
+	}
+	return ""
 }
 
 // MissingOf returns what a database is known to lack, as sentences.
