@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -80,5 +81,74 @@ func (e *Effects) compareVoters() task {
 			members = append(members, states.MemberData{ID: ids[i], Compacted: d.Compacted, Hash: d.Hash})
 		}
 		return func() { e.facts.Upkeep.Compared = states.Comparison{At: e.Now(), Members: members} }, err
+	}
+}
+
+// compareCopy executes [states.CompareCopy]. A server applies nothing while it hashes its database
+// (mvcc/kvstore.go hashByRev), so the leader is spared unless something is wrong.
+func (e *Effects) compareCopy(c states.CompareCopy) task {
+	local := e.facts.Local()
+	var pair, rest []states.Member
+	for _, m := range e.facts.Cluster.Members {
+		if m.ID == local.MemberID || m.ID == c.With {
+			pair = append(pair, m)
+		} else if !m.Learner && m.Health != states.No {
+			rest = append(rest, m)
+		}
+	}
+	const slowestRead = 50 << 20 // bytes a second
+	revision, limit := local.Revision, min(compareTimeout, 5*time.Second+time.Duration(local.Database.Size/slowestRead)*time.Second)
+	return func(ctx context.Context) (func(), error) {
+		ask := func(members []states.Member) ([]states.MemberData, error) {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+			defer cancel()
+			return e.dataAt(ctx, members, revision)
+		}
+		data, err := ask(pair)
+		if len(data) == 2 && data[0].Hash != data[1].Hash && data[0].Compacted == data[1].Compacted {
+			var more []states.MemberData
+			more, err = ask(rest)
+			data = append(data, more...)
+		}
+		return func() { e.facts.Upkeep.Compared = states.Comparison{At: e.Now(), Members: data} }, err
+	}
+}
+
+// dataAt returns the data of those members that respond, at a revision.
+func (o *Options) dataAt(ctx context.Context, members []states.Member, revision int64) (list []states.MemberData, err error) {
+	data, failed := make([]EtcdData, len(members)), make([]error, len(members))
+	o.Parallel(len(members), func(i int) { data[i], failed[i] = o.Peers.Data(ctx, members[i].Address, revision) })
+	for i, d := range data {
+		if failed[i] == nil {
+			list = append(list, states.MemberData{ID: members[i].ID, Compacted: d.Compacted, Hash: d.Hash})
+		}
+	}
+	return list, errors.Join(failed...)
+}
+
+func (e *Effects) raiseCorrupt(endpoints []string) task {
+	return silent(func(ctx context.Context) error {
+		if e.RaiseCorrupt == nil {
+			return errors.ErrUnsupported
+		}
+		return e.RaiseCorrupt(ctx, endpoints)
+	})
+}
+
+// Witness compares members with the archive. All methods return at once.
+type Witness interface {
+	Inspect() states.Testimony
+	// Start starts a comparison, unless one runs. The function returns the members' data at a revision.
+	Start(cluster uint64, ask func(ctx context.Context, revision int64) ([]states.MemberData, error))
+}
+
+func (e *Effects) consultArchive() {
+	voters := slices.DeleteFunc(slices.Clone(e.facts.Cluster.Members), func(m states.Member) bool { return m.Learner })
+	if e.Witness != nil {
+		e.Witness.Start(e.facts.Cluster.ID, func(ctx context.Context, revision int64) ([]states.MemberData, error) {
+			ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+			defer cancel()
+			return e.dataAt(ctx, voters, revision)
+		})
 	}
 }

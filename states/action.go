@@ -16,6 +16,7 @@ type verdict struct {
 	lost       time.Time  // see memory
 	stranded   time.Time  // see memory
 	withdrawal withdrawal // see memory; zero changes nothing
+	launches   *launches  // see memory; nil changes nothing
 	alone      time.Time  // see memory
 	forked     time.Time  // see memory
 	dropped    time.Time  // see memory

@@ -14,6 +14,10 @@ type Archive struct {
 	Finished   bool      // the archive contains everything that the stopped server of this instance had at Started
 	Old        int64     // the revision of a full snapshot that is old enough to compact the cluster up to it; 0 if there is none
 
+	// Disputed is when the writer last found that neither the archive nor another member has this
+	// member's data; zero once it has tried again with another result.
+	Disputed time.Time
+
 	Restoring    string // what the restore of data to this instance does now; empty if none runs
 	RestoreError string // why the last one failed
 	HasNoSource  bool   // it failed because its data does not exist or is damaged, so another attempt fails too
@@ -55,4 +59,12 @@ type Earlier struct {
 	Error  string // why it is not known
 	Own    uint64 // the newest cluster in the archive of this group; 0 if there is none
 	Source uint64 // the newest cluster in [Config.RestoreFrom]
+}
+
+// Testimony is which voters had the data of the archive, when this daemon last compared them with it.
+type Testimony struct {
+	Running bool
+	At      time.Time // when that ended; zero if it never did
+	Right   []uint64  // empty if the archive does not tell them from the others
+	Error   string    // why it does not
 }

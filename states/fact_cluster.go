@@ -87,6 +87,7 @@ type Member struct {
 	Learner    bool
 	Health     Fact      // Yes: it answers and reports a leader; No: it does not; Unknown: not checked
 	Unhealthy  time.Time // since when Health has been No without interruption
+	Closed     bool      // it has accepted no new client connection for 30 s; only the leader checks that
 	Version    Version   // of its server; unknown while it does not answer
 	Applied    uint64    // last raft index that it has applied
 	Advanced   time.Time // when Applied was last seen to rise

@@ -235,6 +235,16 @@ type Disarm struct{ Alarm string }
 // CompareData compares the data of the voters. It changes nothing.
 type CompareData struct{}
 
+// CompareCopy compares the data of this learner with that of a voter, and if they differ, with that
+// of all voters. It changes nothing.
+type CompareCopy struct{ With uint64 }
+
+// RaiseCorrupt raises the alarm CORRUPT. It can be repeated.
+type RaiseCorrupt struct{}
+
+// ConsultArchive starts to find out which voters have the data of the archive, unless that runs.
+type ConsultArchive struct{}
+
 // PublishDNS replaces the record sets Old with New in one atomic batch. The batch fails if the zone no longer contains
 // exactly Old.
 type PublishDNS struct{ Old, New []Record }
@@ -265,7 +275,7 @@ type RevokePeers struct{ Addresses []string }
 func Commands() []Command {
 	return []Command{
 		StartEtcd{}, StopEtcd{}, SetAsideData{}, ReviewData{}, NoteEarlierData{}, RecordJoined{}, UseKey{}, StartArchive{}, StopArchive{}, FinishArchive{}, VerifyArchive{}, RestoreData{},
-		ShedClients{}, AdmitClients{},
+		ShedClients{}, AdmitClients{}, ConsultArchive{}, CompareCopy{}, RaiseCorrupt{},
 		HoldJoinLock{}, ReleaseJoinLock{}, AddMember{}, UpdateMember{}, PromoteMember{}, RemoveMember{}, MoveLeader{}, HoldUpgradeLock{}, ReleaseUpgradeLock{}, HaltUpgrade{}, StopForUpgrade{}, AdvanceLog{}, Compact{}, Defragment{}, Disarm{}, CompareData{}, RecordHistory{},
 		CreateClaim{}, UpdateClaim{}, PublishDNS{},
 		HookHeartbeat{}, CompleteHook{}, ReplaceInstance{},
@@ -286,6 +296,7 @@ func (AdmitClients) Lane() Lane    { return LaneProcess }
 func (StopArchive) Lane() Lane     { return LaneProcess }
 func (VerifyArchive) Lane() Lane   { return LaneProcess }
 func (FinishArchive) Lane() Lane   { return LaneProcess }
+func (ConsultArchive) Lane() Lane  { return LaneProcess }
 func (RestoreData) Lane() Lane     { return LaneProcess }
 
 func (HoldJoinLock) Lane() Lane       { return LaneCluster }
@@ -304,6 +315,8 @@ func (Compact) Lane() Lane            { return LaneCluster }
 func (Defragment) Lane() Lane         { return LaneCluster }
 func (Disarm) Lane() Lane             { return LaneCluster }
 func (CompareData) Lane() Lane        { return LaneCluster }
+func (CompareCopy) Lane() Lane        { return LaneCluster }
+func (RaiseCorrupt) Lane() Lane       { return LaneCluster }
 func (RecordHistory) Lane() Lane      { return LaneCluster }
 
 func (CreateClaim) Lane() Lane { return LaneAWS }
@@ -384,6 +397,11 @@ func (AdvanceLog) String() string  { return "write no-op entries to trigger a sn
 func (Defragment) String() string  { return "defragment the database" }
 func (c Disarm) String() string    { return "disarm the alarm " + c.Alarm }
 func (CompareData) String() string { return "compare the data of the members" }
+func (c CompareCopy) String() string {
+	return fmt.Sprintf("compare the data of this learner with that of member %x", c.With)
+}
+func (RaiseCorrupt) String() string   { return "raise the alarm CORRUPT" }
+func (ConsultArchive) String() string { return "compare the data of the members with the archive" }
 func (c Compact) String() string {
 	return fmt.Sprintf("compact the revisions up to %d: %s", c.Revision, c.Why)
 }

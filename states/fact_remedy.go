@@ -30,6 +30,7 @@ const (
 	Revive        Action = "revive"
 	Terminate     Action = "terminate"
 	Replace       Action = "replace"
+	Return        Action = "return"
 	SaveData      Action = "save_data"
 	ReviewKept    Action = "review_kept"
 	Unlock        Action = "unlock"
@@ -50,6 +51,7 @@ var instructions = map[Action]string{
 	Revive:        "Run `systemctl restart etcd-appliance` on INSTANCE, or reboot it. Terminate it only if neither helps.",
 	Terminate:     "If you cannot repair INSTANCE, terminate it.",
 	Replace:       "While the other members are healthy, terminate the instance through its group.",
+	Return:        "Return INSTANCE to its group, or terminate it while the other members are healthy.",
 	SaveData:      "Stop the termination if you can. Otherwise copy the instance's data directory to another machine.",
 	ReviewKept:    "Run `etcd-appliance kept diff`, and then `etcd-appliance kept delete`.",
 	Unlock:        "If the owner of the lock cannot continue, run `etcd-appliance unlock`.",
@@ -67,7 +69,7 @@ var actions = map[Code][]Action{
 	ArchiveDamaged:       {Investigate},
 	ArchiveUnverified:    {FreeSpace},
 	AuthorityFailing:     {Correct},
-	BootstrapBlocked:     {Investigate, CheckOthers, RestoreLatest, Terminate},
+	BootstrapBlocked:     {Investigate, CheckOthers, Correct, RestoreLatest, Terminate},
 	BootstrapStuck:       {Terminate},
 	ClaimConflict:        {Correct},
 	ClusterNotFormed:     {Investigate},
@@ -96,8 +98,10 @@ var actions = map[Code][]Action{
 	InstanceWarned:       {Replace},
 	JoinBlocked:          {Correct},
 	JoinSlow:             {Investigate},
+	LaunchFailing:        {Investigate},
 	MemberIsolated:       {Investigate},
-	MemberUnhealthy:      {Investigate},
+	MemberSurplus:        {Return},
+	MemberUnhealthy:      {Investigate, Terminate},
 	MemberUnknown:        {Correct},
 	MetadataFailing:      {Correct},
 	PeersFailing:         {Correct},

@@ -44,7 +44,9 @@ const (
 	InstanceWarned      Code = "instance_warned"
 	JoinBlocked         Code = "join_blocked"
 	JoinSlow            Code = "join_slow"
+	LaunchFailing       Code = "launch_failing"
 	MemberIsolated      Code = "member_isolated"
+	MemberSurplus       Code = "member_surplus"
 	MemberUnhealthy     Code = "member_unhealthy"
 	MemberUnknown       Code = "member_unknown"
 	QuorumLost          Code = "quorum_lost"
@@ -99,7 +101,7 @@ func Codes() []Code {
 	return []Code{
 		ArchiveBehind, ArchiveDamaged, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DaemonSilent, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
 		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, HookFailing, HookMissing, InstanceWarned,
-		JoinBlocked, JoinSlow, MemberIsolated, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
+		JoinBlocked, JoinSlow, LaunchFailing, MemberIsolated, MemberSurplus, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
 		RestartBlocked, RestoreFailed, SecurityGroupFailing, SettingsRefused, TagInvalid, TerminationUnsafe, AllLost, TwoClusters, UpgradeBlocked, UpgradeFailed, UpgradeLockHeld, UpgradeSlow,
 		WaitingForFiles, WarmPoolReuse, ZoneFailing,
 	}

@@ -35,6 +35,8 @@ func (d *goldenCase) disk(rest string) error {
 			d.o.Aside.Directories = append(d.o.Aside.Directories, AsideData{Name: strings.TrimPrefix(w, "kept="), Kept: true, Review: review})
 		case strings.HasPrefix(w, "marked="):
 			disk.MarkedBy = strings.TrimPrefix(w, "marked=")
+		case w == "forced":
+			disk.Forced = true
 		case w == "swapped":
 			disk.Swapped = true
 		case strings.HasPrefix(w, "voters="): // voters=i-a,i-b

@@ -54,6 +54,15 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		return unless(s == LeadingHousekeeping && (c.Revision < o.Archive.Revision || short), "not the leader, or not archived")
 	case CompareData:
 		return unless(alarmedCorrupt(o) && !slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return !m.Learner && m.Health != Yes }), "no alarm, or a member is unhealthy")
+	case CompareCopy:
+		with, listed := o.Cluster.Member(c.With)
+		return unless(s == Joining && listed && !with.Learner && with.ID != o.Cluster.Local.Leader, "not joining, or not compared with a follower")
+	case RaiseCorrupt:
+		_, others := countData(o)
+		return unless(others > 0 && o.Cluster.Local.Alarm != "CORRUPT", "no voter has other data, or the alarm is raised")
+	case ConsultArchive:
+		most, others := countData(o)
+		return unless(alarmedCorrupt(o) && o.Archive.Configured && most <= others, "no alarm, no archive, or a majority agrees")
 	case Defragment, Disarm:
 		disarm, disarms := c.(Disarm)
 		if disarm.Alarm == "CORRUPT" {
@@ -80,7 +89,7 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 			return refusedRecovery(o, s, c)
 		} else if update && (s == Running || s == Upgrading) {
 			return refusedListing(o, c)
-		} else if update && s == Discovering {
+		} else if update && (s == Discovering || s == Joining) {
 			return refusedUnlisting(o, c)
 		}
 		return refusedClaim(o, s, c)
@@ -216,6 +225,9 @@ func refusedStop(o *Observation, s State) string {
 	if o.Cluster.Known == Yes && o.Disk.Member != 0 && !listed && !o.Cluster.Local.Serves() {
 		return ""
 	}
+	if own := o.Upkeep.Compared.of(o.Disk.Member); s == Joining && learner && own != nil {
+		return unless(slices.ContainsFunc(o.Upkeep.Compared.Members, func(d MemberData) bool { return d.Hash != own.Hash }), "no member has other data")
+	}
 	return unless(s == Joining && learner && o.Cluster.Local.Answers != Yes && !o.Cluster.Local.Restored.IsZero(), "it may be a voter, or may serve")
 }
 
@@ -308,7 +320,7 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 		}
 	}
 	switch {
-	case s != Running && s != Upgrading || o.Cluster.Known != No || 2*left > voters:
+	case s != Running && s != Upgrading && s != Leaving || o.Cluster.Known != No || 2*left > voters:
 		return "the quorum may return"
 	case o.Archive.Staging.Possible && o.Archive.Staging.Token != c.New.Token:
 		return "the data is not staged"
@@ -448,10 +460,15 @@ func refusedRemoval(o *Observation, s State, c RemoveMember) string {
 		byHand := m.ClientURL == "" && slices.ContainsFunc(o.Cluster.Members, func(other Member) bool {
 			return other.Address == m.Address && other.ClientURL != "" && other.Health == Yes
 		})
-		return unless(m.ID != o.Cluster.Local.MemberID && (m.Health == No && (byHand || gone(&o.Group, m.Key()) || isCondemned(o, m.Key())) || provenWrong(o, m.ID)), "member may be healthy, or its instance not terminated")
+		return unless(m.ID != o.Cluster.Local.MemberID && (m.Health == No && (byHand || gone(&o.Group, m.Key()) || isCondemned(o, m.Key()) || isStoppedOutside(o, &m)) || provenWrong(o, m.ID)), "member may be healthy, or its instance not terminated")
 	default:
 		return "not allowed in this state"
 	}
+}
+
+func isStoppedOutside(o *Observation, m *Member) bool {
+	in, _ := o.Group.Instance(m.Key())
+	return in.State == InstanceStopped && !in.InGroup && o.Now.Sub(m.Unhealthy) >= 5*time.Minute
 }
 
 func isCondemned(o *Observation, key string) bool {
@@ -483,8 +500,8 @@ func provenGone(g *Group, key string) bool {
 }
 
 func refusedPublication(o *Observation, s State, c PublishDNS) string {
-	if o.Cluster.Upgrade.Known != Yes || o.Cluster.Upgrade.Lock.Owner != "" {
-		return "upgrade lock may be held"
+	if o.Cluster.Upgrade.Known != Yes {
+		return "no read through quorum has succeeded"
 	}
 	if s != LeadingHousekeeping || !o.DNS.Configured || o.DNS.Known != Yes || o.Group.Known != Yes || o.Cluster.Known != Yes || len(c.New) == 0 {
 		return "unknown facts, or no records"

@@ -29,6 +29,14 @@ type memory struct {
 	sawStopped time.Time // when the group last had a stopped instance that it has not given up
 
 	withdrawal withdrawal
+	launches   launches
+}
+
+// launches is what a leader has seen of instances that are no members, since the cluster last gained a voter.
+type launches struct {
+	voters      string    // see [ParseVoters]
+	since, seen time.Time // the first and the last time that there was one; zero if there was none
+	instance    string    // the last one
 }
 
 // withdrawal is the progress of a leaving member's removal from DNS.

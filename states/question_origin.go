@@ -13,6 +13,7 @@ const (
 	ofAnother               // it is the data of another instance: a volume was attached to the wrong one
 	swapped                 // somebody has restored or copied it under the record of this instance
 	forked                  // its server was made a cluster of its own or has joined one, while the others are still the cluster
+	forced                  // its log shows that it was made a cluster of its own, and the others may still be the cluster
 	replaced                // its cluster was replaced by a restore
 	inTheWay                // it cannot be read, and an operator has confirmed a restore
 	ended                   // its instance is terminating, and all other members are terminating or terminated
@@ -35,10 +36,25 @@ func (t *turn) origin() origin {
 		return replaced
 	case d.State == DiskBroken && t.Process.Running == No && t.isGivenUp():
 		return inTheWay
+	case d.Forced && t.Process.Running == No && t.wouldFork():
+		return forced
 	case t.Ending.Terminating == Yes && t.isLastOfLostCluster():
 		return ended
 	}
 	return continues
+}
+
+// wouldFork reports whether a server on forced data may run beside the cluster that it was forced
+// out of. It would tell those members that they were removed, and they would exit.
+func (t *turn) wouldFork() bool {
+	c, recorded := &t.Cluster, t.recordedVoters()
+	if c.Known == Yes && c.At.After(t.Process.Exited) {
+		_, listed := c.Member(t.Disk.Member)
+		return !listed || c.continuesVoters(recorded) // else the members that respond have joined it since
+	}
+	alone, seen := *t, *t.Observation
+	seen.Cluster.Members, alone.Observation = []Member{{ID: t.Disk.Member, Name: t.Disk.Name}}, &seen
+	return alone.mayContinueElsewhere(recorded)
 }
 
 // isRestoredTooLate reports whether the instances have formed another cluster while this one restored
@@ -108,6 +124,8 @@ func (o origin) describe(t *turn) string {
 		return "the data directory was restored or copied by hand, and does not continue the cluster's history"
 	case forked:
 		return "this instance's etcd was forced into a separate cluster, and the original one still runs"
+	case forced:
+		return "the data was opened with --force-new-cluster, and the other members may still be the cluster"
 	case replaced:
 		return "the cluster of this data was replaced"
 	case inTheWay:
@@ -126,7 +144,7 @@ func (o origin) label(t *turn) string {
 		return "data of " + t.Disk.Name
 	case swapped:
 		return "restored or copied by hand"
-	case forked:
+	case forked, forced:
 		return OwnWrites
 	case replaced:
 		return ClusterReplaced
@@ -149,6 +167,9 @@ func (o origin) code() Code {
 func (o origin) remedy() string {
 	if o == ofAnother {
 		return "move the volume back to that instance, or move the data away if it is not needed"
+	}
+	if o == forced {
+		return "start the other members, or terminate their instances to continue with this data"
 	}
 	return "start the other members, or delete appliance.json beside the data to start a server on it; if it is a copy, first stop the source instance"
 }

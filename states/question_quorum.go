@@ -129,20 +129,3 @@ func votersToRecord(members []Member) VoterSet {
 }
 
 const tooFewLeft = "most instances of the bootstrap claim were terminated before the cluster had formed"
-
-// majority returns the hash that the majority of the voters has, or why there is none.
-func (c *Comparison) majority(members []Member) (hash uint32, why string) {
-	voters := votersIn(members)
-	for _, v := range voters {
-		if d := c.of(v.ID); d == nil || d.Compacted != c.of(voters[0].ID).Compacted {
-			return 0, "their data could not be compared; retrying every minute"
-		}
-	}
-	for _, candidate := range voters {
-		hash = c.of(candidate.ID).Hash
-		if voters.IsQuorum(func(v Voter) bool { return c.of(v.ID).Hash == hash }) {
-			return hash, ""
-		}
-	}
-	return 0, "no majority has the same data: replace the instance of the member that is wrong, then run etcdctl alarm disarm"
-}

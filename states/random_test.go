@@ -183,17 +183,18 @@ func (r *generator) addDatabases(o *Observation) {
 	}
 }
 
-// corrupt raises the alarm CORRUPT, with or without a comparison of the data.
+// corrupt usually raises the alarm CORRUPT, with or without a comparison of the data.
 func (r *generator) corrupt(o *Observation) {
 	if o.Cluster.Local.Answers != Yes {
 		return
 	}
-	o.Cluster.Local.Alarm = "CORRUPT"
+	alarm := pick(r, "CORRUPT", "CORRUPT", "") // a learner compares the data without one
+	o.Cluster.Local.Alarm, o.Archive.Configured = alarm, o.Archive.Configured || r.yes()
 	compared := &o.Upkeep.Compared
 	compared.At = r.ago(o.Now)
 	for i := range o.Cluster.Members {
 		m := &o.Cluster.Members[i]
-		if m.Alarm = "CORRUPT"; r.n(8) > 0 {
+		if m.Alarm = alarm; r.n(8) > 0 {
 			m.Health = Yes
 		}
 		if r.n(16) > 0 {

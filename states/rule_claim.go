@@ -6,7 +6,7 @@ import "slices"
 // claim at all times, and stops first. The others read it while they have no leader, or their server
 // keeps ending, or their data waits for a quorum.
 func (t *turn) readClaim(v *verdict) {
-	isStuck := t.Disk.State == DiskBroken || t.origin() == ofAnother || t.origin() == swapped // no server is started, so none ends
+	isStuck := t.Disk.State == DiskBroken || slices.Contains([]origin{ofAnother, swapped, forced}, t.origin()) // no server is started, so none ends
 	switch {
 	case t.Claim.Store == ClaimNowhere:
 	case isStuck && t.Cluster.Known != Yes:

@@ -1,17 +1,18 @@
 package states
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 )
 
-// comparisonAge is how long a comparison is used. Each server reads its whole database for it.
-const comparisonAge = time.Minute
+// testimonyAge is how long the archive's answer is used. A whole database is built for it.
+const testimonyAge = 5 * time.Minute
 
 // clearCorrupt ends the alarm CORRUPT, which etcd raises when members have different data. The leader compares the data of
-// all voters itself, because 3.5 does not say which member is wrong. If a majority has the same data, the leader removes a
-// member with other data. Its own daemon then sets that data aside and joins again with an empty disk, as after any
+// all voters itself, because 3.5 does not say which member is wrong. If a majority has the same data, or else
+// the archive has that of some members, the leader removes a member with other data. Its own daemon then sets that data aside and joins again with an empty disk, as after any
 // removal. This is faster than to replace the instance, and needs no AWS.
 //
 // One member is removed at a time, and the next only when all that remain are healthy. Once all voters have the same data,
@@ -22,7 +23,11 @@ const comparisonAge = time.Minute
 // disarms the alarm, so that the upgrade can end. etcd raises it again with its next check.
 func (t *turn) clearCorrupt(v *verdict) {
 	local := t.Local()
-	if !local.leads() || local.Alarm != corrupt {
+	if !local.leads() {
+		return
+	}
+	if local.Alarm != corrupt {
+		t.settleDispute(v)
 		return
 	}
 	command, why := t.nextRepair()
@@ -38,11 +43,23 @@ func (t *turn) clearCorrupt(v *verdict) {
 	v.report(DatabaseCorrupt, "members have different data (alarm CORRUPT), and clients cannot write: "+why)
 }
 
+// settleDispute raises the alarm if the archive writer has found that members differ. etcd itself
+// compares them only after a compaction, and the archive is stalled until then.
+func (t *turn) settleDispute(v *verdict) {
+	u := &t.Upkeep
+	switch {
+	case !t.Archive.Running || !t.Archive.Disputed.After(u.DisarmedAt) || t.State != LeadingHousekeeping:
+	case t.votersDiffer():
+		v.commands = append(v.commands, RaiseCorrupt{})
+	case t.Now.Sub(u.Compared.At) >= comparisonAge:
+		v.commands = append(v.commands, CompareData{})
+	}
+}
+
 // nextRepair returns the next command against the alarm CORRUPT, if there is one, and what it does or what prevents it.
 func (t *turn) nextRepair() (Command, string) {
 	n, healthy := t.Cluster.Voters()
-	hash, unclear := t.Upkeep.Compared.majority(t.Cluster.Members)
-	owner := t.Cluster.Upgrade.Lock.Owner
+	voters, owner := votersIn(t.Cluster.Members), t.Cluster.Upgrade.Lock.Owner
 	switch {
 	case t.Cluster.Known != Yes || t.Cluster.Upgrade.Known != Yes || !t.hasFreshMembers():
 		return nil, "checking the members"
@@ -50,8 +67,15 @@ func (t *turn) nextRepair() (Command, string) {
 		return nil, fmt.Sprintf("waiting for all members to be healthy: %d of %d are", healthy, n)
 	case t.Now.Sub(t.Upkeep.Compared.At) >= comparisonAge:
 		return CompareData{}, "comparing the data of the members"
-	case unclear != "":
-		return nil, unclear
+	case !t.Upkeep.Compared.covers(voters):
+		return nil, "their data could not be compared; retrying every minute"
+	}
+	hash, isKnown := t.Upkeep.Compared.majority(voters)
+	if !isKnown {
+		hash, isKnown = t.testifiedHash(voters)
+	}
+	if !isKnown {
+		return t.consultArchive()
 	}
 	wrong := t.wrongMember(hash)
 	switch {
@@ -65,8 +89,42 @@ func (t *turn) nextRepair() (Command, string) {
 	case !wrong.Ours():
 		return nil, fmt.Sprintf("the data of %s is wrong, and no daemon would join it again: replace it, then run etcdctl alarm disarm", wrong.Key())
 	}
-	return RemoveMember{ID: wrong.ID, Name: wrong.Name, Address: wrong.Address, Why: "its data differs from that of the majority"},
+	return RemoveMember{ID: wrong.ID, Name: wrong.Name, Address: wrong.Address, Why: "its data differs from that of the majority, or of the archive"},
 		fmt.Sprintf("the data of %s is wrong: removing it, so that it joins again", wrong.Key())
+}
+
+// hasTestimony reports whether the archive was asked during this alarm, and not long ago.
+func (t *turn) hasTestimony() bool {
+	return t.Testimony.At.After(t.Upkeep.DisarmedAt) && t.Now.Sub(t.Testimony.At) < testimonyAge
+}
+
+// testifiedHash returns the present hash of the voters that had the archive's data, if they have one.
+// The archive is a little behind, so they may differ in a later revision.
+func (t *turn) testifiedHash(voters VoterSet) (hash uint32, exists bool) {
+	var hashes []uint32
+	for _, id := range t.Testimony.Right {
+		if voters.Has(id) {
+			hashes = append(hashes, t.Upkeep.Compared.of(id).Hash)
+		}
+	}
+	if len(slices.Compact(hashes)) != 1 || !t.hasTestimony() {
+		return 0, false
+	}
+	return hashes[0], true
+}
+
+// consultArchive is the next step if no majority has the same data.
+func (t *turn) consultArchive() (Command, string) {
+	const undecided, advice = "no majority has the same data", "terminate the instance of the member that is wrong"
+	switch {
+	case !t.Archive.Configured:
+		return nil, undecided + ": " + advice
+	case t.Testimony.Running:
+		return nil, undecided + ": comparing the members with the archive"
+	case !t.hasTestimony():
+		return ConsultArchive{}, undecided + ": comparing the members with the archive"
+	}
+	return nil, fmt.Sprintf("%s, and the archive does not decide (%s): %s", undecided, cmp.Or(t.Testimony.Error, "they differ after its end"), advice)
 }
 
 // wrongMember returns a voter whose data has another hash; nil if there is none. The leader comes last: then the data of all

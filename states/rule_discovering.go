@@ -3,6 +3,7 @@ package states
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -101,6 +102,8 @@ func (t *turn) remedyOfTotalLoss() Remedy {
 // remedyOfMissingCluster returns the remedy if a cluster should exist, and no server shows it.
 func (t *turn) remedyOfMissingCluster() Remedy {
 	switch {
+	case slices.ContainsFunc(t.Failures, func(f Failure) bool { return f.Code == PeersFailing && !f.Passes }):
+		return Remedy{Action: Correct} // the members reject this instance, and may be healthy
 	case t.hungPeer() != "":
 		return Remedy{Terminate, t.hungPeer()}
 	case t.lacksClaim() && t.Archive.Configured:

@@ -24,6 +24,10 @@ func (t *turn) cannotServe() string {
 		return t.Disk.Error
 	case t.claimFailed():
 		return tooFewLeft
+	case t.isDispensable() && t.Group.Known == Yes && t.Group.Desired == 0:
+		return "the desired capacity is 0"
+	case t.isDispensable() && t.reachesNoMember():
+		return "no member of the cluster accepts or refuses its connections"
 	case t.State == Discovering || t.State == Bootstrapping || t.Cluster.Known == No:
 		return ""
 	case t.Cluster.Known != Yes && (t.Disk.Joined || t.Disk.State == DiskMember): // a founder votes before its record says so
@@ -42,6 +46,28 @@ func (t *turn) cannotServe() string {
 		return t.notInstalled(clusters[0].ClusterVersion)
 	}
 	return ""
+}
+
+// isDispensable reports whether this instance has no data, and no cluster is to start on it.
+func (t *turn) isDispensable() bool {
+	isEmpty := t.Disk.State == DiskEmpty && !t.Disk.SetAside && len(t.Aside.Directories) == 0
+	return isEmpty && t.State != Bootstrapping && !t.Claim.Record.Has(t.Self.ID)
+}
+
+// reachesNoMember reports whether members of a formed cluster run, and all are silent for this
+// instance, as if its certificates or security group were wrong.
+func (t *turn) reachesNoMember() bool {
+	r, silent := &t.Claim.Record, 0
+	for i := range t.Peers {
+		switch p := &t.Peers[i]; {
+		case !r.Has(p.InstanceID):
+		case p.Answers != Unknown:
+			return false
+		default:
+			silent++
+		}
+	}
+	return t.State == Discovering && r.State == ClaimFormed && silent > 0
 }
 
 // handleHook keeps the instance in its hook for as long as that is useful. A launch is complete once the member is a

@@ -37,7 +37,11 @@ func (t *turn) housekeep() verdict {
 	}
 	t.reportMembers(&v)
 	t.reportSlowDisks(&v)
-	if t.paused(&v) || t.movesLeaderOnWarning(&v) || t.leavesSlowDisk(&v) {
+	if t.paused(&v) {
+		t.publishWhilePaused(&v)
+		return v
+	}
+	if t.movesLeaderOnWarning(&v) || t.leavesSlowDisk(&v) {
 		return v
 	}
 	publishing := t.publish(&v)
@@ -73,6 +77,17 @@ func (t *turn) publish(v *verdict) string {
 	return ""
 }
 
+// publishWhilePaused keeps DNS in step with the members' health: the owner of the lock may be cut off.
+func (t *turn) publishWhilePaused(v *verdict) {
+	switch {
+	case !t.DNS.Configured || t.Cluster.Upgrade.Known != Yes:
+	case t.DNS.At.Before(t.entered) || t.Claim.Known != Yes || t.Claim.At.Before(t.entered):
+		v.needs.Zone = medium
+	case !t.Claim.Record.Restore.Review:
+		t.updateDNS(v)
+	}
+}
+
 // paused reports whether housekeeping is paused, because a member is upgrading: only one change at a
 // time. The leader releases the lock of an owner that is provably terminated, given up by its group
 // without a healthy member, or condemned and no member any more. Otherwise only the owner or an
@@ -106,13 +121,13 @@ func (t *turn) paused(v *verdict) bool {
 	case u.Lock.Change() == NoChange: // somebody has written the key, or a newer daemon whose record this one cannot read
 		v.why = "leader: housekeeping paused while the upgrade lock has a value that this daemon cannot read"
 		if t.Now.Sub(u.Since) > reportAfter {
-			v.report(UpgradeLockHeld, fmt.Sprintf("the upgrade lock has the value %q, which this daemon cannot parse: no instance joins, and no member is removed or published. "+
+			v.report(UpgradeLockHeld, fmt.Sprintf("the upgrade lock has the value %q, which this daemon cannot parse: no instance joins, and no member is removed. "+
 				"Unless a newer daemon is upgrading its member, run: etcd-appliance unlock", u.Lock.Why))
 		}
 	default:
 		v.why = fmt.Sprintf("leader: housekeeping paused while %s %s", owner, u.Lock.Work())
 		if since := t.Now.Sub(u.Since); since > startTimeout {
-			v.report(UpgradeLockHeld, fmt.Sprintf("%s has held the upgrade lock for %s: no member is removed or published until it is released", owner, since.Round(time.Minute)))
+			v.report(UpgradeLockHeld, fmt.Sprintf("%s has held the upgrade lock for %s: no member is added or removed until it is released", owner, since.Round(time.Minute)))
 		}
 	}
 	v.needs.Cluster, v.needs.Group = restCluster, min(v.needs.Group, slow)
@@ -128,6 +143,9 @@ func (t *turn) reportMembers(v *verdict) {
 		m := &t.Cluster.Members[i]
 		if in, known := t.Group.Instance(m.Name); known && in.Stranger && in.State == InstanceRunning {
 			v.report(MemberUnknown, in.ID+" is a member, and in another auto-scaling group: does that group have the same --cluster-name by mistake?")
+		}
+		if m.Closed {
+			v.report(MemberUnhealthy, fmt.Sprintf("member %x (%s) accepts no new client connection: etcd may be out of file descriptors, or its daemon frozen", m.ID, m.Key()))
 		}
 		if m.Health == Yes && !m.Learner {
 			continue
@@ -154,6 +172,8 @@ func (t *turn) reportMembers(v *verdict) {
 			}
 		case in.State == InstanceRunning && in.Left.IsZero():
 			v.report(MemberUnhealthy, fmt.Sprintf("member %x (%s) is unhealthy while its instance runs", m.ID, m.Key()))
+		case in.State == InstanceStopped:
+			v.advise(MemberUnhealthy, fmt.Sprintf("member %x (%s) is unhealthy, because its instance is stopped: start it, or terminate it", m.ID, m.Key()), Remedy{Terminate, in.ID})
 		case !m.Ours():
 			v.report(MemberUnknown, fmt.Sprintf("member %x (%s at %s) is unhealthy, and AWS does not know that name: remove it if its machine no longer exists", m.ID, m.Name, m.Address))
 		}

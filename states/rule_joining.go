@@ -280,8 +280,7 @@ func (t *turn) joinRunning() verdict {
 	case !me.Started():
 		v.why = "waiting for etcd to publish its name"
 	case me.Learner:
-		v.why = "requesting promotion from learner to voter"
-		v.commands = append(v.commands, PromoteMember{ID: me.ID})
+		t.promoteCopy(&v, me)
 	case !local.Serves():
 		// The local server may learn of the promotion a moment after the member list shows it.
 		v.why = "promoted to voter: waiting for etcd to follow the leader"
@@ -317,6 +316,10 @@ func (t *turn) missedPublishAck() bool {
 // joinStopped handles data whose server ended before its member became a voter.
 func (t *turn) joinStopped() verdict {
 	v := verdict{needs: joinNeeds(), commands: t.keepJoinLock()}
+	if t.hasWrongCopy() {
+		v.why, v.commands = wrongCopy+": joining again", []Command{SetAsideData{Why: "its copy differs"}}
+		return v
+	}
 	switch t.exitReason() {
 	case ExitRemoved:
 		removed := t.runRemoved()

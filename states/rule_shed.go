@@ -38,7 +38,7 @@ func (t *turn) shedClients(v *verdict) {
 }
 
 // strandsClients reports whether the clients of this member wait, and may be better off elsewhere. If
-// the others are silent, that is assumed only until a leader among them would have taken it out of DNS.
+// the others are silent, that is assumed: no time proves that new clients avoid this member.
 func (t *turn) strandsClients() bool {
 	s, p := &t.Service, &t.Process
 	if s.Stuck.IsZero() || p.Running != Yes || p.Stopping || !t.Disk.Joined {
@@ -47,5 +47,5 @@ func (t *turn) strandsClients() bool {
 	if !s.Leaderless { // a server that is starting has no clients
 		return s.Elsewhere() && (t.led.After(p.Started) || t.Now.Sub(p.Started) > startTimeout)
 	}
-	return s.Elsewhere() || t.Served() == Unknown && s.At.Sub(s.Stuck) < drainGrace+t.dnsLifetime()
+	return s.Elsewhere() || t.Served() == Unknown
 }

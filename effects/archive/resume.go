@@ -108,6 +108,11 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
+	if errors.Is(f.reason, errOther) {
+		if err := w.confirmHistory(ctx); err != nil {
+			return err
+		}
+	}
 	// A member that was forced shares the older keys too. So they suffice only for a writer that has
 	// followed this cluster in that folder.
 	if e := f.own; w.Exclusive && e != nil && e.isEndUnproven && e.folder != w.folder {

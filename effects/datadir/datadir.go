@@ -36,7 +36,8 @@ type Dir struct {
 	// authority is set if the certificates come from the cluster's key in KMS; see UseAuthority.
 	authority bool
 
-	mu sync.Mutex // guards the record, and moves of data and record together
+	mu      sync.Mutex // guards the record, and moves of data and record together
+	dropped dropped
 }
 
 // New opens root, and creates it, readable by its owner only, if it does not exist. A root that is not writable is no error: see

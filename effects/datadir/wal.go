@@ -32,6 +32,9 @@ const (
 	snapshotRecord = 5
 )
 
+// confChangeEntry is the type of an entry that changes the membership.
+const confChangeEntry = 1
+
 // Log is the end of a write-ahead log.
 type Log struct {
 	// Requests are the data of the entries after an index, committed or not, in order. Entries that
@@ -44,7 +47,8 @@ type Log struct {
 	end                   states.LogEnd
 	size                  int64 // of the records in the last file
 	checksum              uint32
-	torn                  bool // entries are missing between the index and those that follow
+	dropped               []uint64 // the members that --force-new-cluster has removed
+	torn                  bool     // entries are missing between the index and those that follow
 }
 
 var (
@@ -213,6 +217,9 @@ func (l *Log) addEntry(entry []byte) {
 	index, _ := field(entry, 3)
 	kind, _ := field(entry, 1)
 	_, request := field(entry, 4)
+	if kind == confChangeEntry {
+		l.addConfChange(request)
+	}
 	if kind != 0 {
 		request = nil
 	}

@@ -107,3 +107,12 @@ func (e *Etcd) Disarm(ctx context.Context, endpoints []string, alarm string) err
 		return nil
 	})
 }
+
+// RaiseCorrupt implements [effects.Options.RaiseCorrupt]. It names no member, like etcd itself if it
+// cannot tell which one is wrong (etcdserver/corrupt.go).
+func (e *Etcd) RaiseCorrupt(ctx context.Context, endpoints []string) error {
+	return e.change(ctx, endpoints, connected, func(ctx context.Context, s *server) error {
+		_, err := pb.NewMaintenanceClient(s.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT})
+		return err
+	})
+}

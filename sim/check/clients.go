@@ -11,7 +11,7 @@ import (
 // shedding counts for how many seconds in a row something has been so for the clients of a member.
 type shedding struct {
 	needless int // they are shed, and it serves
-	futile   int // they are shed, and no member serves
+	futile   int // they are shed, and the daemon can see that no member serves
 	stranded int // they are not shed, it has no leader, and another member serves
 }
 
@@ -41,7 +41,7 @@ func (c *Checker) shedsOnlyStranded() error {
 		}
 		s, sheds := &c.daemons[n.Daemon].shedding, n.Daemon.Sheds
 		s.needless = count(s.needless, sheds && n.Serves())
-		s.futile = count(s.futile, sheds && !served)
+		s.futile = count(s.futile, sheds && !served && c.seesOutage(n))
 		s.stranded = count(s.stranded, !sheds && served && n.Etcd.IsLeaderless() && c.reachesService(n))
 		switch {
 		case s.needless > 30:
@@ -60,5 +60,14 @@ func (c *Checker) reachesService(n *world.Node) bool {
 	cluster := c.world.Served()
 	return voterOf(n, cluster) != nil && cluster.HasQuorum() && !slices.ContainsFunc(c.world.Nodes, func(other *world.Node) bool {
 		return other != n && voterOf(other, cluster) != nil && (!other.Serves() || !n.Etcd.Reaches(other.Etcd))
+	})
+}
+
+// seesOutage reports whether every other instance is terminated, or shows this one that it does not
+// serve. Otherwise a partition would look the same.
+func (c *Checker) seesOutage(n *world.Node) bool {
+	return !slices.ContainsFunc(c.world.Nodes, func(other *world.Node) bool {
+		isKnown := other.Terminated && c.daemons[n.Daemon].answers.failed&theGroup == 0 || n.Etcd.SeesDown(other.Etcd)
+		return other != n && !isKnown
 	})
 }

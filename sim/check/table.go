@@ -42,7 +42,7 @@ var checks = []Check{
 	{ID: "S9", Says: "a daemon takes declared edges only, its decision reaches a fixed point, its reports have remedies of the runbook, and it starts with a valid configuration"}, // package world reports it
 	{ID: "C1", Before: replacesOnlyUnhealthy, After: keepsQuorum, Says: "no command takes the quorum from a cluster, and an instance is replaced only while the other healthy voters are a quorum"},
 	{ID: "C2", Before: stopsWhenHealthy, Says: "a server is stopped for an upgrade only while the other healthy voters are a quorum, every member is a started voter, they are as many as the group wants, and no alarm is raised"},
-	{ID: "C3", Before: sparesOthers, Says: "no daemon removes the member of another instance that is in service and not marked unhealthy, unless its data differs from the majority's, or replaces an instance whose member is healthy"},
+	{ID: "C3", Before: sparesOthers, Says: "no daemon removes the member of another instance that is in service and not marked unhealthy, unless its data differs from the majority's, or without one from what was written, or replaces an instance whose member is healthy"},
 	{ID: "C4", Before: waitsForUpgrade, After: addsAfterUpgrade, Says: "while the upgrade lock is held, no member is added, and none but its owner is removed or replaced"},
 	{ID: "C5", After: changesOwnLocks, Says: "a lock is released or replaced only by its owner, or after its owner's instance was terminated, or removed and given up by the group, and no daemon acquires it in the name of another instance"},
 	{ID: "C6", Before: stopsUnderLock, Says: "a server is stopped for an upgrade only under an upgrade lock that names this instance, its member and its minor, and never while upgrades are halted"},
@@ -60,7 +60,7 @@ var checks = []Check{
 	{ID: "L4", Quiet: startsServers, Says: "a member's server that has exited is started again within a minute"},
 	{ID: "L5", Quiet: finishesUpgrade, Before: haltsForCause, Says: "an upgrade takes three minutes for each member at most, or is halted because the new server failed three times in a row"},
 	{ID: "L7", End: leavesLossAlone, Says: "after a majority of the data is lost for good, daemons change nothing, form no new cluster, and report it"},
-	{ID: "L8", Clients: (*Checker).shedsOnlyStranded, Says: "a voter without a leader sheds its clients within a minute if it reaches the other voters and they serve; no member sheds them for 30 s while it serves, or for five minutes while none does"},
+	{ID: "L8", Clients: (*Checker).shedsOnlyStranded, Says: "a voter without a leader sheds its clients within a minute if it reaches the other voters and they serve; no member sheds them for 30 s while it serves, or for five minutes while it can see that none does"},
 	{ID: "A1", Archived: archivesExactly, Says: "the archive contains exactly what the cluster has committed: each revision once, and without gaps but those that begin with a compacted revision"},
 	{ID: "A2", Archived: overwritesNothing, Says: "no object of the archive is ever overwritten"},
 	{ID: "A3", Second: (*Checker).archivesInTime, End: archivedAtLast, Says: "everything older than 90 s can be restored, or than six minutes after a gap"},

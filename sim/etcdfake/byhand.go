@@ -11,14 +11,11 @@ import (
 // Force starts the server of the instance with --force-new-cluster. It keeps its data, its cluster ID and its member ID, and from then on
 // is a cluster of its own, with a history of its own (seen with 3.6 and 3.7). Only the data of a voter can be used so.
 func (w *World) Force(instanceID string) (done bool) {
-	w.Crash(instanceID)
-	n := w.find(instanceID)
-	if n == nil || n.disk.state != states.DiskMember || n.disk.damage != intact || !n.disk.cluster.IsVoter(n.disk.member) {
+	if !w.ForceApart(instanceID) {
 		return false
 	}
+	n := w.find(instanceID)
 	d := n.disk
-	d.cluster = d.cluster.fork(d)
-	d.applied, d.late = 0, nil
 	start := states.StartEtcd{Name: n.ID, Address: n.Address, Minor: d.ran.MinorOf(), State: states.ClusterRestart, Encryption: d.encryption}
 	if (processView{n}).Start(start) != nil {
 		return false
@@ -29,22 +26,36 @@ func (w *World) Force(instanceID string) (done bool) {
 	return true
 }
 
+// ForceApart is like [World.Force] with a server that listens on other ports, and is stopped again.
+func (w *World) ForceApart(instanceID string) (done bool) {
+	w.Crash(instanceID)
+	n := w.find(instanceID)
+	if n == nil || n.disk.state != states.DiskMember || n.disk.damage != intact || !n.disk.cluster.IsVoter(n.disk.member) {
+		return false
+	}
+	d := n.disk
+	d.cluster = d.cluster.fork(d)
+	d.applied, d.late = 0, nil
+	w.settle()
+	return true
+}
+
 // fork makes a second history under the ID of the cluster. It has the log of one member up to now, and that member alone. Its server
 // answers all others that they were removed, see [Cluster.expel].
 func (c *Cluster) fork(d *disk) *Cluster {
 	origin := c.origin()
 	now, own := c.world.Now(), []states.Member{}
-	removed := slices.Clone(c.removed)
+	removed, dropped := slices.Clone(c.removed), slices.Clone(c.dropped)
 	for _, m := range c.members() {
 		if m.ID == d.member {
 			own = append(own, m)
 		} else {
-			removed = append(removed, m.ID)
+			removed, dropped = append(removed, m.ID), append(dropped, m.ID)
 		}
 	}
 	f := &Cluster{
 		world: c.world, id: c.id, token: c.token, from: origin, parent: c, index: d.index, acked: min(c.acked, d.index), configs: []config{{d.index, now, own}},
-		removed: removed, begun: slices.Clone(c.begun), locks: slices.Clone(c.locks), keys: slices.Clone(c.keys), keyed: c.keyed,
+		removed: removed, dropped: dropped, begun: slices.Clone(c.begun), locks: slices.Clone(c.locks), keys: slices.Clone(c.keys), keyed: c.keyed,
 		history: d.content, compacted: c.compacted, auth: c.auth, protected: c.protected, term: c.term,
 		version: c.version, versionIndex: min(c.versionIndex, d.index), versionAt: c.versionAt,
 	}
@@ -199,3 +210,8 @@ func (n *Node) MayHold(c *Cluster) bool { return c.from == nil || n.disk.cluster
 
 // WasForcedInto reports whether the data directory is readable, and that of this forced history.
 func (n *Node) WasForcedInto(c *Cluster) bool { return n.IsForced() && n.disk.cluster == c }
+
+// HasDroppedVoters implements [effects.Options.Forced].
+func (n *Node) HasDroppedVoters() bool {
+	return n.IsForced() && slices.ContainsFunc(n.disk.cluster.dropped, states.ParseVoters(n.disk.known).Has)
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"hash/fnv"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -196,14 +195,8 @@ func (v peersView) Data(_ context.Context, address string, revision int64) (effe
 	case revision > last:
 		return effects.EtcdData{}, errFuture
 	}
-	hash := fnv.New32a()
-	for _, e := range c.history.Events(0, revision) {
-		hash.Write(e.GetKv().GetKey())
-		hash.Write([]byte{byte(e.GetType())})
-		hash.Write(e.GetKv().GetValue())
-	}
-	hash.Write([]byte{byte(p.disk.wrong)})
-	return effects.EtcdData{Revision: last, Compacted: c.compacted, Hash: hash.Sum32()}, nil
+	hash := HashOf(c.history.Keys(revision)) + uint32(p.disk.wrong) //nolint:gosec // a small count
+	return effects.EtcdData{Revision: last, Compacted: c.compacted, Hash: hash}, nil
 }
 
 // Write is a client's write through the server at an address. If the error is nil the write is acknowledged, and must never be lost.

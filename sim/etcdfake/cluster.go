@@ -34,8 +34,10 @@ type Cluster struct {
 	keyed      bool                 // a key was written with the v3 API
 	downgrade  states.MinorVersion  // target of the downgrade that is enabled
 	removed    []uint64             // member IDs that can never be used again
+	dropped    []uint64             // those of them that --force-new-cluster has removed
 	begun      []uint64             // member IDs that have ever had a data directory
 	locks      []lock
+	pulses     map[int64]pulse
 	keys       []effects.EtcdKey // without a lease
 	history    History
 	lost       []History // with the ends that the cluster has lost

@@ -1,6 +1,7 @@
 package etcdfake
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -57,14 +58,15 @@ func (c *Cluster) agreed() (data int, ok bool) {
 	return 0, false
 }
 
-// Outvoted reports whether the data of a voter differs from that of the majority.
+// Outvoted reports whether the data of a voter differs from that of the majority, or if there is none,
+// from what the cluster has written.
 func (c *Cluster) Outvoted(id uint64) bool {
 	m := find(c.members(), id)
 	if m == nil || m.Learner || c.server(m) == nil {
 		return false
 	}
-	data, ok := c.agreed()
-	return ok && c.server(m).disk.wrong != data
+	data, _ := c.agreed()
+	return c.server(m).disk.wrong != data
 }
 
 // Undecided reports whether members have different data, and nobody can know which is right.
@@ -95,4 +97,21 @@ func (c *Cluster) compareData(now time.Time) bool {
 	}
 	c.Raise(CorruptAlarm, named)
 	return true
+}
+
+// RaiseAlarm is the call of [Node.RaiseCorrupt].
+const RaiseAlarm Action = "RaiseAlarm"
+
+// RaiseCorrupt returns [effects.Options.RaiseCorrupt] for the daemon of this instance.
+func (n *Node) RaiseCorrupt() func(context.Context, []string) error {
+	c := &client{node: n, trust: n.trust}
+	return func(_ context.Context, endpoints []string) error {
+		return c.change(RaiseAlarm, endpoints, func(p *process) error {
+			err := p.serves()
+			if err == nil {
+				p.disk.cluster.Raise(CorruptAlarm, 0)
+			}
+			return err
+		})
+	}
 }

@@ -1,5 +1,11 @@
 package etcdfake
 
+import (
+	"errors"
+
+	"github.com/etcd-appliance/etcd-appliance/effects"
+)
+
 // Serves reports whether a client that reaches the node gets a response to a quorum read.
 func (n *Node) Serves() bool { return n.responds() && n.proc.serves() == nil }
 
@@ -18,4 +24,10 @@ func (n *Node) responds() bool {
 func (n *Node) Reaches(other *Node) bool {
 	cut := n.world.isCut(n.Address, other.Address, ClientPort) || n.world.isCut(other.Address, n.Address, ClientPort)
 	return !cut && other.proc != nil && n.proc != nil && understand(n.proc, other.proc)
+}
+
+// SeesDown reports whether another node refuses this one's connections, or tells it that it has no leader.
+func (n *Node) SeesDown(other *Node) bool {
+	_, err := n.world.route(n.Address, other.Address, ClientPort)
+	return errors.Is(err, effects.ErrRefused) || n.Reaches(other) && other.IsLeaderless()
 }

@@ -28,6 +28,17 @@ func Force(n *world.Node) bool {
 	})
 }
 
+// ForceApart opens the data once with --force-new-cluster, on other ports, while the daemon is stopped.
+func ForceApart(n *world.Node) bool {
+	return replace(n, func() bool {
+		if !n.World.Etcd.ForceApart(n.ID) {
+			return false
+		}
+		n.Daemon.StopFor(operatorDelay)
+		return true
+	})
+}
+
 // RestoreData is `etcdutl snapshot restore` with the names, URLs and token of the cluster.
 func RestoreData(n *world.Node) bool {
 	return replace(n, func() bool { n.World.Etcd.RestoreByHand(n.ID); return true })

@@ -124,6 +124,7 @@ func init() {
 		"install":     with(states.ParseVersion, (*player).install),    // install 3.6.10: this patch of 3.6 instead of the one before, on every instance
 		"downgrade":   readDowngrade,                                   // downgrade 3.6 | downgrade cancel: etcdctl downgrade
 		"large-data":  with(time.ParseDuration, (*player).enlargeData), // large-data 20m: a new member takes so long to receive the data
+		"force-apart": toEach(byHand(fault.ForceApart)),                // force-apart b: the same on other ports, while its daemon is stopped
 		"alter-data":  toEach((*player).alterData),                     // alter-data leader: its database gets other data than the others have
 		"alarm":       readAlarm,                                       // alarm NOSPACE | alarm history (NOSPACE because of old revisions) | alarm off
 		"delete-data": alone((*player).deleteData),                     // delete-data: one request deletes the keys that have filled the database

@@ -24,8 +24,9 @@ import (
 type handwork struct {
 	*archivedCluster
 	member, other clusterview.Instance
-	command       []string // with which the daemon has run etcd
-	snapshot      string   // of the cluster, before its last writes
+	command       []string       // with which the daemon has run etcd
+	spared        map[string]int // the servers that must keep running, by instance
+	snapshot      string         // of the cluster, before its last writes
 }
 
 func (h *handwork) data(in clusterview.Instance) string {
@@ -46,6 +47,19 @@ func (h *handwork) force() {
 	stop := h.forceAndLeave()
 	time.Sleep(3 * time.Second) // the others are told that they were removed
 	stop()
+}
+
+// forceApart opens the data once with --force-new-cluster, where no member or client reaches it.
+func (h *handwork) forceApart() {
+	client, peer := "http://"+h.member.Address+":12379", "http://"+h.member.Address+":12380"
+	server := rigtest.Run(h.t, h.command[0], "--data-dir="+h.data(h.member), "--name="+h.member.ID, "--force-new-cluster",
+		"--listen-client-urls="+client, "--advertise-client-urls="+client, "--listen-peer-urls="+peer)
+	server.WaitOutput(h.t, "ready to serve client requests")
+	h.must(server.Process.Kill())
+	server.WaitEnd(h.t, -1)
+	for _, other := range othersThan(h.Latest(), h.member.ID) {
+		h.spared[other.ID] = h.EtcdPID(other.ID)
+	}
 }
 
 // forceAndLeave leaves that server running. The daemon finds and adopts it.
@@ -117,6 +131,7 @@ func TestHandwork_LosesNoAcknowledgedWrite(t *testing.T) {
 		often bool
 	}{
 		{"force-new-cluster", (*handwork).force, 1, true},
+		{"force-new-cluster on other ports", (*handwork).forceApart, 1, true},
 		{"force-new-cluster, left running", func(h *handwork) { h.forceAndLeave() }, 1, false},
 		{"a snapshot restored on two members", (*handwork).restore, 2, true},
 		{"the data of another member", (*handwork).copyOther, 1, true},
@@ -148,7 +163,7 @@ func testHandwork(t *testing.T, do func(*handwork), times int, kills *rand.Rand)
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
 	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Daemon: heldDaemon(t)}, 3)
-	h := &handwork{archivedCluster: &archivedCluster{Rig: r, t: t, ctx: ctx}}
+	h := &handwork{archivedCluster: &archivedCluster{Rig: r, t: t, ctx: ctx}, spared: map[string]int{}}
 	h.put(0, 50)
 	h.snapshot = h.save(view)
 	leader, _ := view.Leader()
@@ -169,6 +184,11 @@ func testHandwork(t *testing.T, do func(*handwork), times int, kills *rand.Rand)
 		}
 		if err != nil {
 			t.Fatal(err)
+		}
+		for id, pid := range h.spared {
+			if kills == nil && r.EtcdPID(id) != pid {
+				t.Errorf("the server of %s has exited", id)
+			}
 		}
 		t.Logf("healthy, with every write, %s later", time.Since(begin).Round(100*time.Millisecond))
 	}

@@ -206,7 +206,7 @@ func (c *Client) Agree(ctx context.Context, revision int64) error {
 				continue
 			}
 			if h, err := c.config.hashAt(ctx, other.ClientURLs[0], m.cluster, revision); err == nil && h != first {
-				return fmt.Errorf("member %s has other data than %s at revision %d", other.Name, m.endpoint, revision)
+				return fmt.Errorf("%w: member %s has other data than %s at revision %d", archive.ErrMembersDiffer, other.Name, m.endpoint, revision)
 			}
 		}
 		return nil

@@ -105,6 +105,7 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 		Staging: databases.Staging,
 		Aside:   kept.Data{Dir: dir, Program: "/proc/self/exe", Flags: func(endpoint string) []string { return etcdArguments(c, endpoint) }},
 		Servers: c.Servers,
+		Compare: archive.CompareIn(c.DataDir),
 		Verify: func(ctx context.Context, endpoint string) error {
 			return verifyApart(ctx, "/proc/self/exe", VerifyArguments(c, endpoint))
 		},

@@ -1,0 +1,54 @@
+package effects
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// A health check uses a connection that is open, and exempt from shedding. So it passes although etcd
+// is out of file descriptors, or a frozen daemon still sheds the clients.
+const (
+	connectEvery = 10 * time.Second
+	closedAfter  = 30 * time.Second // under load a single TLS handshake can time out
+)
+
+// refreshDoors has the leader connect to each healthy voter as a new client does.
+func (e *Effects) refreshDoors() {
+	if local := e.facts.Local(); e.Connect != nil && local.Serves() && local.Leader == local.MemberID {
+		e.refresh(&e.doors, connectEvery)
+	} else {
+		e.closed = nil
+	}
+}
+
+func (e *Effects) askDoors() task {
+	at := e.Now()
+	var voters []states.Member
+	for _, m := range e.facts.Cluster.Members {
+		if !m.Learner && m.Health == states.Yes {
+			voters = append(voters, m)
+		}
+	}
+	return func(ctx context.Context) (func(), error) {
+		failed := make([]error, len(voters))
+		e.Parallel(len(voters), func(i int) { failed[i] = e.Connect(ctx, voters[i].ClientURL) })
+		return func() {
+			closed := map[uint64]unhealthy{}
+			for i := range voters {
+				if id := voters[i].ID; failed[i] != nil {
+					closed[id] = unhealthy{since: cmp.Or(e.closed[id].since, at), seen: at}
+				}
+			}
+			e.closed = closed
+		}, nil
+	}
+}
+
+// isClosed returns [states.Member.Closed].
+func (e *Effects) isClosed(member uint64) bool {
+	failing := e.closed[member]
+	return failing.seen.Sub(failing.since) >= closedAfter
+}

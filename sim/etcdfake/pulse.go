@@ -1,0 +1,61 @@
+package etcdfake
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/effects"
+)
+
+// The calls for leases without keys.
+const (
+	Renew Action = "Renew"
+	Age   Action = "Age"
+)
+
+// pulse is a lease without keys.
+type pulse struct {
+	renewed time.Time
+	ttl     time.Duration
+}
+
+// Leases returns a client for the daemon of this instance.
+func (n *Node) Leases() effects.Leases { return &client{node: n, trust: n.trust} }
+
+// ageOf counts from the last election at most, because a new leader renews every lease.
+func (c *Cluster) ageOf(id int64) (age time.Duration, exists bool) {
+	p, exists := c.pulses[id]
+	now := c.world.Now()
+	age = min(now.Sub(p.renewed), now.Sub(c.led))
+	if exists && age > p.ttl {
+		delete(c.pulses, id)
+		return 0, false
+	}
+	return age, exists
+}
+
+func (c *client) Renew(_ context.Context, endpoint string, id int64, ttl time.Duration) error {
+	return c.change(Renew, []string{endpoint}, func(p *process) error {
+		cluster := p.disk.cluster
+		err := p.serves()
+		if _, exists := cluster.ageOf(id); err == nil && !exists {
+			err = p.writes(false)
+		}
+		if err != nil {
+			return err
+		}
+		if cluster.pulses == nil {
+			cluster.pulses = map[int64]pulse{}
+		}
+		cluster.pulses[id] = pulse{cluster.world.Now(), ttl}
+		return nil
+	})
+}
+
+func (c *client) Age(_ context.Context, endpoint string, id int64) (age time.Duration, exists bool, err error) {
+	err = c.change(Age, []string{endpoint}, func(p *process) error {
+		age, exists = p.disk.cluster.ageOf(id)
+		return p.serves()
+	})
+	return age, exists, err
+}

@@ -1,0 +1,60 @@
+package states
+
+import (
+	"slices"
+	"time"
+)
+
+// A learner's data is a copy of the leader's, and so no witness for it. As a voter it would make a
+// majority of damaged data. So it is first compared with a follower.
+
+// compareRetry is how long a comparison without a result is repeated. Then the learner is promoted
+// without one, because the cluster may need the voter.
+const compareRetry = 10 * time.Second
+
+const wrongCopy = "the data that this learner has received differs from the voters'"
+
+// promoteCopy requests the promotion of a learner that has the data.
+func (t *turn) promoteCopy(v *verdict, me *Member) {
+	witness := t.witness()
+	switch {
+	case t.Cluster.isCorrupt():
+		v.why, v.commands = "waiting for the leader to repair the alarm CORRUPT", nil // etcd renews no lock
+	case t.votersDiffer():
+		v.why, v.commands = "the voters have different data: raising the alarm CORRUPT", []Command{RaiseCorrupt{}}
+	case t.hasWrongCopy():
+		v.why, v.commands = wrongCopy+": stopping etcd", []Command{StopEtcd{Why: "its copy differs"}}
+	case witness != nil && t.mustCompare(me):
+		v.why = "comparing the received data with that of " + witness.Key()
+		v.commands = append(v.commands, CompareCopy{With: witness.ID})
+	default:
+		v.why = "requesting promotion from learner to voter"
+		v.commands = append(v.commands, PromoteMember{ID: me.ID})
+	}
+}
+
+// witness returns a healthy follower; nil if there is none.
+func (t *turn) witness() *Member {
+	i := slices.IndexFunc(t.Cluster.Members, func(m Member) bool { return !m.Learner && m.Health != No && m.ID != t.Local().Leader })
+	if i < 0 {
+		return nil
+	}
+	return &t.Cluster.Members[i]
+}
+
+// mustCompare reports whether a comparison of this learner is due.
+func (t *turn) mustCompare(me *Member) bool {
+	c := &t.Upkeep.Compared
+	if c.At.Before(t.Process.Started) {
+		return true
+	}
+	isConfirmed := t.comparesAs(me.ID, Yes) && !t.comparesAs(me.ID, No)
+	return !isConfirmed && (t.comparesAs(me.ID, No) || c.At.Sub(t.Local().Since) < compareRetry)
+}
+
+// hasWrongCopy reports whether this learner's data differs from that of the voters, which agree.
+func (t *turn) hasWrongCopy() bool {
+	me, listed := t.Cluster.Member(t.Disk.Member)
+	isCopy := listed && me.Learner && !t.Disk.Joined && t.Now.Sub(t.Upkeep.Compared.At) < comparisonAge
+	return isCopy && t.comparesAs(me.ID, No) && !t.votersDiffer()
+}

@@ -1,0 +1,63 @@
+package states
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// launchTimeout is how long the group may have new instances without gaining a voter.
+	launchTimeout = 10 * time.Minute
+	// relaunchPause is how long the group may take to replace an instance whose launch has failed.
+	relaunchPause = 5 * time.Minute
+)
+
+// reportLaunches reports launches that keep failing. The instances cannot: their daemons may never
+// start. And the cluster looks healthy until it loses a member that it cannot replace.
+func (t *turn) reportLaunches(v *verdict) {
+	if t.Group.Known != Yes || !t.hasMemberFacts() {
+		return
+	}
+	l, voters := t.launches, votersIn(t.Cluster.Members)
+	isNew := func(voter Voter) bool { return !ParseVoters(l.voters).Has(voter.ID) }
+	if t.Now.Sub(l.seen) > relaunchPause || slices.ContainsFunc(voters, isNew) {
+		l = launches{}
+	}
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.InGroup && in.Up() && !t.Cluster.hasAddress(in.Address) {
+			l.since, l.seen, l.instance = cmp.Or(l.since, t.Now), t.Now, in.ID
+		}
+	}
+	if !l.since.IsZero() {
+		l.voters = voters.String()
+	}
+	if l != t.launches {
+		v.launches = new(l)
+	}
+	if l.seen.Sub(l.since) >= launchTimeout {
+		text := "no new instance has joined for more than 10 minutes, so a member that fails may not be replaced; the last one is " + l.instance
+		v.advise(LaunchFailing, text, Remedy{Investigate, l.instance})
+	}
+}
+
+func (c *Cluster) hasAddress(address string) bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Address == address })
+}
+
+// reportSurplus reports a healthy voter whose instance was detached or put in standby. It raises
+// the quorum and blocks upgrades, and no group replaces it.
+func (t *turn) reportSurplus(v *verdict) {
+	if n, _ := t.Cluster.Voters(); t.Group.Known != Yes || n <= t.Group.Desired || !t.hasMemberFacts() {
+		return
+	}
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		in, _ := t.Group.Instance(m.Name)
+		isOutside := in.State == InstanceRunning && !in.InGroup && !in.Leaving && !in.Stranger
+		isNew := t.Now.Sub(in.Launched) < startTimeout // Auto Scaling may not list it yet
+		if isOutside && !isNew && m.Health == Yes {
+			v.advise(MemberSurplus, in.ID+" is a member, but not in service in the group", Remedy{Return, in.ID})
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package states
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func reportOf(d Decision, code Code) (Report, bool) {
+	i := slices.IndexFunc(d.Reports, func(r Report) bool { return r.Code == code })
+	if i < 0 {
+		return Report{}, false
+	}
+	return d.Reports[i], true
+}
+
+// lasting lets the same facts stand for a while, and returns the last decision.
+func (d *goldenCase) lasting(t *testing.T, minutes int) (last Decision) {
+	t.Helper()
+	for range minutes + 1 {
+		last = d.with(t, "fresh").decide(t)
+		d.with(t, "tick 1m")
+	}
+	return last
+}
+
+// No state of an instance may last without a repair, or a report that says what to do.
+func TestInstances_AreRepairedOrReported(t *testing.T) {
+	for _, c := range []struct {
+		name, instance, member string
+		removed                bool
+		report                 Code
+		remedy                 Action
+	}{
+		{"terminated", "terminated", ", i-d unhealthy 1m", true, "", ""},
+		{"detached or in standby, and stopped", "outside stopped", ", i-d unhealthy 6m", true, MemberUnhealthy, Terminate},
+		{"detached without the group's tag, and stopped", "stranger stopped", ", i-d unhealthy 6m", true, MemberUnhealthy, Terminate},
+		{"stopped in the group", "stopped", ", i-d unhealthy 6m", false, MemberUnhealthy, Terminate},
+		{"detached or in standby, and unhealthy", "outside", ", i-d unhealthy 6m", false, MemberUnhealthy, Investigate},
+		{"detached or in standby, and healthy", "outside", ", i-d", false, MemberSurplus, Return},
+		{"in another group", "stranger", ", i-d", false, MemberUnknown, Correct},
+		{"unable to join", "running", "", false, LaunchFailing, Investigate},
+		{"unable to finish its join", "running", ", i-d learner unhealthy 6m", false, JoinSlow, Investigate},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			got := leader(t, "group desired 3: i-a running, i-b running, i-c running, i-d "+c.instance,
+				"members 7 at 3.7 leader i-a: i-a, i-b, i-c"+c.member).lasting(t, 10)
+			report, isReported := reportOf(got, c.report)
+			if contains[RemoveMember](got) != c.removed || isReported != (c.report != "") || report.Remedy().Action != c.remedy {
+				t.Errorf("%s: commands %v, reports %v", got.Why, got.Commands, got.Reports)
+			}
+		})
+	}
+}
+
+func TestHousekeeping_KeepsMemberThatIsStoppedBriefly(t *testing.T) {
+	got := leader(t, "group desired 2: i-a running, i-b running, i-c outside stopped", "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 4m").decide(t)
+	if contains[RemoveMember](got) {
+		t.Errorf("commands %v", got.Commands)
+	}
+}
+
+func TestLaunches_AreReportedUntilOneSucceeds(t *testing.T) {
+	const three = "group desired 3: i-a running, i-b running, i-c running"
+	d := leader(t)
+	for _, step := range []struct {
+		facts    string
+		minutes  int
+		reported bool
+	}{
+		{three + ", i-d running", 6, false},
+		{three + ", i-d terminated", 1, false},
+		{three + ", i-e running", 2, true},
+		{three + ", i-e terminated", 2, true},
+		{three + ", i-f running, i-g running", 0, true},
+		{"members 7 at 3.7 leader i-a: i-a, i-b, i-c, i-f", 9, false}, // a roll has new instances all the time
+	} {
+		if _, reported := reportOf(d.with(t, step.facts).lasting(t, step.minutes), LaunchFailing); reported != step.reported {
+			t.Fatalf("%s: reported: %t", step.facts, reported)
+		}
+	}
+}
+
+func TestLaunch_IsAbandonedIfItCannotJoin(t *testing.T) {
+	const formed = "claim formed 7 releaseetcd-i-a-1: i-a, i-b"
+	for name, c := range map[string]struct {
+		facts     []string
+		abandoned bool
+	}{
+		"no member is reachable":    {[]string{formed, "peer i-a silent", "peer i-b silent"}, true},
+		"a member's server is down": {[]string{formed, "peer i-a refuses", "peer i-b silent"}, false},
+		"it has data set aside":     {[]string{formed, "peer i-a silent", "peer i-b silent", "disk empty aside"}, false},
+		"the group wants nothing":   {[]string{formed, "peer i-a refuses", "group desired 0: i-a running, i-d running"}, true},
+	} {
+		d := newCase(t, "daemon i-d of releaseetcd wants 3.7 has 3.7", "disk empty", "process stopped", "group desired 2: i-a running, i-b running, i-d running")
+		got := d.with(t, c.facts...).with(t, "hook launching 60s").lasting(t, 15)
+		if slices.ContainsFunc(got.Commands, func(c Command) bool { hook, _ := c.(CompleteHook); return hook.Abandon }) != c.abandoned {
+			t.Errorf("%s: %s: commands %v", name, got.Why, got.Commands)
+		}
+	}
+}
+
+func TestHousekeeping_WithdrawsMemberThatAcceptsNoClients(t *testing.T) {
+	for closed, withdrawn := range []bool{false, true, false} { // one address cannot take all clients
+		d := leader(t)
+		for i := range closed {
+			d.o.Cluster.Members[i+1].Closed = true
+		}
+		got := d.decide(t)
+		if _, reported := reportOf(got, MemberUnhealthy); contains[PublishDNS](got) != withdrawn || reported != (closed > 0) {
+			t.Errorf("%d closed: commands %v, reports %v", closed, got.Commands, got.Reports)
+		}
+	}
+}
+
+func TestTakeover_NeedsProofThatLeadersDaemonIsSilent(t *testing.T) {
+	for name, c := range map[string]struct {
+		of          []Pulse
+		read, moved time.Duration // ago
+		takes       bool
+	}{
+		"silent":                 {[]Pulse{{0xa1, epoch.Add(-silentAfter)}}, 0, time.Hour, true},
+		"restarting":             {[]Pulse{{0xa1, epoch.Add(-silentAfter + time.Second)}}, 0, time.Hour, false},
+		"of an earlier release":  {nil, 0, time.Hour, false},
+		"a follower's is silent": {[]Pulse{{0xc3, epoch.Add(-time.Hour)}}, 0, time.Hour, false},
+		"not read for long":      {[]Pulse{{0xa1, epoch.Add(-time.Hour)}}, 21 * time.Second, time.Hour, false},
+		"a move has just failed": {[]Pulse{{0xa1, epoch.Add(-time.Hour)}}, 0, time.Second, false},
+	} {
+		d := leader(t, "daemon i-b of releaseetcd wants 3.7 has 3.7", "state Running", "local i-b leader i-a for 1h")
+		d.o.Pulses, d.o.Upkeep.YieldedAt = Pulses{At: epoch.Add(-c.read), Of: c.of}, epoch.Add(-c.moved)
+		if got := d.decide(t); contains[MoveLeader](got) != c.takes {
+			t.Errorf("%s: commands %v", name, got.Commands)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package states
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// takeoverPause is the time between two requests for the leadership. The cluster accepts no writes
+	// during one that fails.
+	takeoverPause = 30 * time.Second
+	// silentAfter is how long a daemon may be silent: longer than its restart takes.
+	silentAfter = 3 * PulseEvery
+)
+
+// takeLeadership moves the leadership away from a member without a daemon, because only the leader's
+// daemon archives, publishes and repairs the cluster.
+func (t *turn) takeLeadership(v *verdict) {
+	local := t.Local()
+	leader, listed := t.Cluster.Member(local.Leader)
+	if !listed || !t.Process.Minor.MovesLeader() {
+		return
+	}
+	var why string
+	switch {
+	case !leader.Ours():
+		v.needs.Wide = true
+		atMost(&v.needs.Group, slow)
+		if first := t.firstOwnVoter(); t.hasMemberFacts() && first != nil && first.ID == local.MemberID {
+			why = "taking the leadership from the external member at " + leader.Address
+		}
+	case t.daemonSilentFor(leader) >= silentAfter && local.Serves() && !t.suspectsFork():
+		why = "taking the leadership from " + leader.Name + ", whose daemon is silent"
+	}
+	if why != "" && t.Now.Sub(t.Upkeep.YieldedAt) >= takeoverPause {
+		v.why = why
+		v.commands = append(v.commands, MoveLeader{To: local.MemberID, From: leader.ClientURL})
+	}
+}
+
+// reportSilentDaemons reports members that serve without a daemon. Nothing restarts their servers.
+func (t *turn) reportSilentDaemons(v *verdict) {
+	for i := range t.Cluster.Members {
+		m := &t.Cluster.Members[i]
+		serves := m.ID == t.Local().Leader || t.State == LeadingHousekeeping && m.Health == Yes
+		if serves && t.daemonSilentFor(m) >= silentAfter {
+			v.reports = append(v.reports, Silence(m.Key()))
+		}
+	}
+}
+
+// daemonSilentFor returns for how long a member's daemon is known not to have renewed its lease.
+func (t *turn) daemonSilentFor(m *Member) time.Duration {
+	p := &t.Pulses
+	i := slices.IndexFunc(p.Of, func(of Pulse) bool { return of.Member == m.ID })
+	if i < 0 || t.Now.Sub(p.At) > 2*PulseEvery || p.At.Before(t.Local().Since) {
+		return 0
+	}
+	return p.At.Sub(p.Of[i].Last)
+}
