@@ -80,8 +80,10 @@ func (v *Survey) restorable(now time.Time) string {
 	switch {
 	case a.Complete != nil:
 		parts = append(parts, fmt.Sprintf("can be restored %sup to %s ago, revision %d", from, now.Sub(*a.Complete).Round(time.Second), a.Revision))
+	case v.lastArchive != nil:
+		parts = append(parts, fmt.Sprintf("can be restored %sat least up to %s UTC, revision %d", from, v.lastArchive.Complete.UTC().Format(time.DateTime), v.lastArchive.Revision))
 	case last != nil: // the leader's daemon does not answer, or does not know yet
-		parts = append(parts, fmt.Sprintf("can be restored %sup to %s UTC, revision %d", from, last.Received.Format(time.DateTime), last.Revision))
+		parts = append(parts, fmt.Sprintf("can be restored %sat least up to %s UTC, revision %d", from, last.Received.Format(time.DateTime), last.Revision))
 	case v.archive() != nil && a.Error == "":
 		return "in preparation"
 	}

@@ -46,12 +46,12 @@ func TestArchive_ShowsTheNewestVerification(t *testing.T) {
 	old, damaged := one(7*time.Hour, ""), one(time.Hour, "the archive is damaged")
 	newLeader := old // which has not reached S3 yet
 	newLeader.Archive = &Archive{Error: "timeout"}
-	const known = "can be restored from 2025-12-25 12:00:00 UTC up to 2026-01-01 "
+	const known = "can be restored from 2025-12-25 12:00:00 UTC at least up to 2026-01-01 "
 	for want, v := range map[string]Survey{ // in any order: they are independent
 		"": {},
-		known + "05:00:00 UTC, revision 7; verified 7h0m ago":                         {Here: old},
-		"can be restored up to 2026-01-01 11:00:00 UTC, revision 7; DAMAGED 1h0m ago": {Here: old, Others: []Agent{{Status: &damaged}}}, // some moments may be wrong
-		known + "05:00:00 UTC, revision 7; falls behind: timeout; verified 7h0m ago":  {Here: newLeader},
+		known + "05:00:00 UTC, revision 7; verified 7h0m ago":                                  {Here: old},
+		"can be restored at least up to 2026-01-01 11:00:00 UTC, revision 7; DAMAGED 1h0m ago": {Here: old, Others: []Agent{{Status: &damaged}}}, // some moments may be wrong
+		known + "05:00:00 UTC, revision 7; falls behind: timeout; verified 7h0m ago":           {Here: newLeader},
 	} {
 		if got := v.archiveLine(noon); got != want {
 			t.Errorf("%q, want %q", got, want)

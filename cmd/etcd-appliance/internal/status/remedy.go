@@ -36,5 +36,9 @@ func (v *Survey) remedyOf(report states.Report) *Remedy {
 			return &s.Remedies[i]
 		}
 	}
+	if report.Code == states.DaemonSilent { // the survey has found it
+		_, remedies := splitRemedies([]states.Report{report})
+		return &remedies[0]
+	}
 	return nil
 }

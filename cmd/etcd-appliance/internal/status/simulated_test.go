@@ -54,6 +54,7 @@ func (o *oneAtATime) Keys(ctx context.Context, endpoints []string, prefix string
 type screen struct {
 	facts    *states.Observation
 	decision *states.Decision
+	board    *Board        // for its heartbeat
 	looked   time.Duration // for how long
 	wrong    time.Duration // for how long
 }
@@ -80,17 +81,22 @@ func contradicts(v *Survey, w *world.World) bool {
 	return w.Served() != nil && (v.Verdict.Grade == Good || v.Verdict.Grade == Busy)
 }
 
-// watchVerdicts runs a plan, and returns the titles that status has shown.
-func watchVerdicts(t *testing.T, p plan.Plan) map[string]bool {
+// watchVerdicts runs a plan, and returns the titles that status has shown, and the alarms that have fired.
+func watchVerdicts(t *testing.T, p plan.Plan) (titles, fired map[string]bool) {
 	titles, screens := map[string]bool{}, map[*world.Node]*screen{}
+	alarms := &pager{minutes: map[int][]Vitals{}, fired: map[string]bool{}}
 	look := func(n *world.Node) {
 		agent, s := n.Daemon.Agent, screens[n]
 		switch {
 		case agent == nil || n.Daemon.Paused: // status gets no response
 		case agent.Turned == nil:
-			s := &screen{}
+			s := &screen{board: NewBoard("", states.Config{})}
+			s.board.Now = func() time.Time { return s.facts.Now }
 			screens[n], agent.Turned = s, func(o *states.Observation, d *states.Decision) { s.facts, s.decision = o, d }
 		case s.facts != nil:
+			if s.board.Turned(s.facts, s.decision); s.looked%HeartbeatEvery == 0 {
+				alarms.send(n.World.Now, s.board.Vitals(s.board.Latest()))
+			}
 			s.looked += lookEvery
 			v := s.survey(t.Context(), n)
 			titles[v.Verdict.Title] = true
@@ -107,12 +113,13 @@ func watchVerdicts(t *testing.T, p plan.Plan) map[string]bool {
 		for _, n := range w.Nodes {
 			look(n)
 		}
+		alarms.look(w)
 		w.At(lookEvery, func() { watch(w) })
 	}
 	if r := sim.Run(world.Options{Plan: &p, Launched: watch}); r.Violation != nil {
 		t.Error(r.Violation)
 	}
-	return titles
+	return titles, alarms.fired
 }
 
 func TestSimulated_VerdictsOfScenarios(t *testing.T) {
@@ -127,8 +134,12 @@ func TestSimulated_VerdictsOfScenarios(t *testing.T) {
 		}
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()
-			if titles, want := watchVerdicts(t, s.Plan), shows[s.Name]; want != "" && !titles[want] {
+			titles, fired := watchVerdicts(t, s.Plan)
+			if want := shows[s.Name]; want != "" && !titles[want] {
 				t.Errorf("no %q among %v", want, titles)
+			}
+			if slices.Contains(plannedChanges, s.Name) && len(fired) > 0 {
+				t.Errorf("alarms have fired: %v", fired)
 			}
 		})
 	}

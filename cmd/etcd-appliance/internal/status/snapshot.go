@@ -25,6 +25,8 @@ type Snapshot struct {
 	Entered   time.Time        // when it entered its state
 	Ended     time.Time        // when the turn ended
 	Healthy   time.Time        // when its member was last ready; zero: not since the daemon started
+	alarmed   time.Time        // when its member last had an alarm
+	grown     time.Time        // when it last saw the cluster gain a voter
 	Decisions []LoggedDecision // the last ones that differed from the one before, the newest first
 	Events    []events.Event   // the last ones, the oldest first
 }
@@ -104,13 +106,19 @@ func (b *Board) Turned(facts *states.Observation, d *states.Decision) {
 		s.Busy = b.Busy()
 	}
 	if last := b.latest.Load(); last != nil {
-		s.Started, s.Healthy = last.Started, last.Healthy
+		s.Started, s.Healthy, s.alarmed, s.grown = last.Started, last.Healthy, last.alarmed, last.grown
+		if hasGrown(&last.Facts.Cluster, &facts.Cluster) {
+			s.grown = now
+		}
 		if len(d.Path) == 0 {
 			s.Entered = last.Entered
 		}
 	}
 	if ready, _ := s.Ready(now); ready {
 		s.Healthy = now
+	}
+	if facts.Local().Alarm != "" {
+		s.alarmed = now
 	}
 	b.counters.turned(now.Sub(facts.Now), edgesOf(d))
 	b.latest.Store(s)

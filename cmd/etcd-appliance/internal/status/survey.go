@@ -28,7 +28,9 @@ type Survey struct {
 	Others   []Agent  `json:"others"`
 	Remote   bool     `json:"remote,omitempty"` // it is from CloudWatch, and as old as Here.At
 
-	found []problem // the same as Problems
+	found       []problem // the same as Problems
+	silent      []string  // running instances that send no status
+	lastArchive *Archive  // the furthest that any daemon has shown, also one that is gone; nil if unknown
 }
 
 // Agent is the daemon of another instance.
@@ -232,7 +234,14 @@ func (v *Survey) judge() {
 	if d := v.dns(); d.Drift.Is == states.Yes {
 		v.bad("DNS is out of date: record sets to update: %d", len(d.Wrong))
 	}
-	if v.Verdict = v.verdict(); len(v.found) == 0 && v.clients().isDisturbed() {
+	for _, instance := range v.silent {
+		if report := states.Silence(instance); !slices.ContainsFunc(v.found, func(p problem) bool { return p.Text == report.Text }) {
+			v.add(problem{Report: report})
+		}
+	}
+	// Whatever the verdict warns of is a problem, so that the exit code agrees with it.
+	v.Verdict = v.verdict()
+	if isWarning := v.Verdict.Grade == Warn || v.Verdict.Grade == Bad; len(v.found) == 0 && (isWarning || v.clients().isDisturbed()) {
 		v.add(problem{Report: states.Report{Text: v.Verdict.Cause}, listed: true})
 	}
 	v.Verdict.Remedy = v.remedyOf(v.Verdict.names)
@@ -284,6 +293,9 @@ func (v *Survey) judgeMembers() {
 		return
 	}
 	for _, name := range outside {
+		if _, isReported := v.report(states.MemberSurplus); isReported && states.IsInstanceID(name) {
+			continue
+		}
 		if !states.IsInstanceID(name) {
 			v.bad("%s is a member outside the group, which wants %d instances: remove it with etcdctl member remove once no client uses it", name, g.Desired)
 			continue

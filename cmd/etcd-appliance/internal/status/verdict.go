@@ -46,7 +46,7 @@ const electing = 10 * time.Second
 
 // problem is something that is wrong.
 type problem struct {
-	Instance string // whose daemon reports it; empty if it is not a report
+	Instance string // whose daemon reports it; empty if the survey has found it
 	states.Report
 	listed bool // the table of members shows it too
 }
@@ -54,6 +54,9 @@ type problem struct {
 func (p *problem) String() string {
 	if p.Code == "" {
 		return p.Text
+	}
+	if p.Instance == "" {
+		return p.Report.String()
 	}
 	return p.Instance + " reports: " + p.Report.String()
 }
@@ -82,6 +85,8 @@ func (v *Survey) verdict() Verdict {
 			degraded.Cause, degraded.Report, degraded.names = sentence(first.Text)+" "+degraded.Cause, first.Code, *first
 		}
 		return degraded
+	case first != nil && c.healthy > 0 && slices.Contains(unformed, first.Code):
+		return Verdict{Grade: Warn, Title: "An instance cannot join", Cause: c.String() + " A new instance reports: " + first.Text + ".", Report: first.Code, names: *first}
 	case first != nil:
 		return reported(Warn, *first)
 	case len(v.found) > 0:

@@ -14,6 +14,12 @@ const HeartbeatEvery = 30 * time.Second
 // restoreNews is how long a restore raises its alarm.
 const restoreNews = 5 * time.Minute
 
+// lastingAfter is how long an alarm of etcd must have ended before clients count as served.
+const lastingAfter = 10 * time.Second
+
+// replaceTime is how long the next instance of a roll may take. A roll lacks a voter most of the time.
+const replaceTime = 5 * time.Minute
+
 // Vitals are the metrics in CloudWatch, by their names there.
 type Vitals struct {
 	Serving    int      // 1 if clients can write through this member
@@ -30,8 +36,9 @@ func (b *Board) Vitals(s *Snapshot) Vitals {
 	expires := slices.ContainsFunc(b.certified(), func(c Certificate) bool { return grade(now, c) != Good })
 	restored := slices.ContainsFunc(s.Events, func(e events.Event) bool { return e.Kind == events.Restore && now.Sub(e.Time) < restoreNews })
 	v := Vitals{
-		Serving:  countTrue(s.takesWrites(now)),
-		Problems: len(s.Decision.Reports) + countTrue(!alive, expires, disk != nil && disk.Mark() != "", s.lacksVoters(), b.hasMigrated(s)),
+		// The repair of a full database disarms the alarm again and again, for moments.
+		Serving:  countTrue(s.takesWrites(now) && now.Sub(s.alarmed) >= lastingAfter),
+		Problems: len(s.Decision.Reports) + countTrue(!alive, expires, disk != nil && disk.Mark() != "", s.lacksVoters() && now.Sub(s.grown) >= replaceTime, b.hasMigrated(s)),
 		Restored: countTrue(restored),
 	}
 	if f.Archive.Running && !f.Archive.Complete.IsZero() {
@@ -52,6 +59,14 @@ func (s *Snapshot) takesWrites(now time.Time) bool {
 // covers an instance that AWS cannot launch.
 func (s *Snapshot) lacksVoters() bool {
 	return s.Decision.To == states.LeadingHousekeeping && s.healthyVoters() < s.Facts.Group.Desired
+}
+
+// hasGrown reports whether the cluster has a new voter.
+func hasGrown(before, now *states.Cluster) bool {
+	return len(before.Members) > 0 && slices.ContainsFunc(now.Members, func(m states.Member) bool {
+		was, listed := before.Member(m.ID)
+		return !m.Learner && (!listed || was.Learner)
+	})
 }
 
 func (s *Snapshot) healthyVoters() (n int) {

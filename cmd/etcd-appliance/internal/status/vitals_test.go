@@ -43,7 +43,8 @@ func TestRemote_TrustsOnlyCurrentStatusOfRunningInstances(t *testing.T) {
 		runs string
 		want string
 	}{
-		{31 * time.Second, "i-a i-b i-c", "Healthy"},
+		{31 * time.Second, "i-a", "Healthy"}, // the others are in another region
+		{31 * time.Second, "i-a i-b", "Daemon silent. The daemon of i-b is down"},
 		{91 * time.Second, "i-a i-b i-c", "No current status"},
 		{time.Second, "", "No current status"},
 	} {
@@ -51,6 +52,54 @@ func TestRemote_TrustsOnlyCurrentStatusOfRunningInstances(t *testing.T) {
 		v := Remote([]Status{b.Status(b.Latest())}, func(id string) bool { return strings.Contains(tt.runs, id) }, now)
 		if screen := v.Screen(now); !strings.HasPrefix(screen, tt.want) || v.Healthy != (tt.want == "Healthy") || !strings.Contains(screen, " old\n") {
 			t.Errorf("%+v:\n%s", tt, screen)
+		}
+	}
+}
+
+func TestRemote_PrefersMemberAndLastLeadersArchive(t *testing.T) {
+	statusOf := func(o *states.Observation, d *states.Decision) Status {
+		b := newBoard()
+		b.turn(o, d)
+		return b.Status(b.Latest())
+	}
+	survivor := following()
+	survivor.Cluster.Known, survivor.Cluster.Local.Leader = states.No, 0
+	newcomer := &states.Observation{Now: noon.Add(time.Second), Self: states.Self{ID: "i-d"}, Disk: states.Disk{State: states.DiskEmpty}}
+	sent := []Status{statusOf(newcomer, &states.Decision{To: states.Joining}), statusOf(survivor, follows), statusOf(leading(), keepsHouse)}
+	v := Remote(sent, func(id string) bool { return id == "i-b" || id == "i-d" }, noon)
+	if screen := v.Screen(noon); v.Here.Instance != "i-b" || !strings.Contains(screen, "at least up to 2026-01-01 11:59:56 UTC, revision 900") {
+		t.Error(screen)
+	}
+}
+
+func TestSurvey_UnknownHealthIsAProblem(t *testing.T) {
+	b, o := newBoard(), following()
+	b.turn(o, follows)
+	if v := (*Surveyor)(nil).around(t.Context(), b.Status(b.Latest()), ""); v.Verdict.Title != "Health unknown" || v.Healthy {
+		t.Errorf("%+v: healthy: %t", v.Verdict, v.Healthy)
+	}
+}
+
+func TestVitals_IgnoreMomentsAndRolls(t *testing.T) {
+	b, o := newBoard(), leading()
+	b.Now = func() time.Time { return o.Now }
+	for _, step := range []struct {
+		after   time.Duration
+		alarm   string
+		members int
+		want    string // Serving, Problems
+	}{
+		{0, "NOSPACE", 3, "0 0"},
+		{time.Second, "", 3, "0 0"}, // it is disarmed until the next write
+		{time.Minute, "", 2, "1 1"},
+		{time.Minute, "", 3, "1 0"},
+		{time.Minute, "", 2, "1 0"}, // the next instance of a roll
+		{replaceTime, "", 2, "1 1"},
+	} {
+		o.Now, o.Cluster.Local.Alarm, o.Cluster.Members = o.Now.Add(step.after), step.alarm, leading().Cluster.Members[:step.members]
+		b.turn(o, keepsHouse)
+		if v := b.Vitals(b.Latest()); fmt.Sprint(v.Serving, v.Problems) != step.want {
+			t.Errorf("%+v: %+v", step, v)
 		}
 	}
 }

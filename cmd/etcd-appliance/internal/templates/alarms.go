@@ -4,25 +4,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 )
-
-// alarm fires when a metric of status.Vitals is beyond a threshold for some minutes.
-type alarm struct {
-	id, name, says     string
-	statistic, metric  string
-	comparison         string
-	threshold, minutes int
-	silenceFires       bool
-	needsArchive       bool
-}
-
-var alarms = []alarm{
-	{"NoQuorumAlarm", "no-quorum", "Clients cannot write, or all daemons are silent", "Maximum", "Serving", "Less", 1, 2, true, false},
-	{"ArchiveAlarm", "archive-stale", "The archive lacks the last minutes", "Minimum", "ArchiveAge", "Greater", 120, 5, true, true},
-	{"ReportAlarm", "standing-report", "A problem has lasted for 10 minutes", "Maximum", "Problems", "Greater", 0, 10, false, false},
-	{"RestoreAlarm", "restored", "The cluster was restored, and may lack its last writes", "Maximum", "Restored", "Greater", 0, 1, false, false},
-}
 
 // alarmDialect is how a kind of template writes the conditions of an alarm.
 type alarmDialect struct {
@@ -42,18 +26,18 @@ var (
 
 func (d alarmDialect) render() string {
 	var all []string
-	for _, a := range alarms {
+	for _, a := range monitoring.Alarms() {
 		condition, missing := d.always, `"notBreaching"`
-		if a.silenceFires {
+		if a.SilenceFires {
 			missing = `"breaching"`
 		}
-		if a.needsArchive {
+		if a.NeedsArchive {
 			condition, missing = d.ifArchive, d.inOneRegion // only the leader sends it, to its own region
 		}
 		all = append(all, render(d.file, map[string]string{
-			"ID": a.id, "Name": a.name, "Description": a.says + ". Runbook: " + docs.Reports + "#alarm-" + a.name, "Condition": condition,
-			"Statistic": a.statistic, "Metric": a.metric, "Comparison": a.comparison + "ThanThreshold",
-			"Threshold": strconv.Itoa(a.threshold), "Minutes": strconv.Itoa(a.minutes), "Missing": missing,
+			"ID": a.ID, "Name": a.Name, "Description": a.Says + ". Runbook: " + docs.Reports + "#alarm-" + a.Name, "Condition": condition,
+			"Statistic": a.Statistic, "Metric": a.Metric, "Comparison": a.Comparison + "ThanThreshold",
+			"Threshold": strconv.Itoa(a.Threshold), "Minutes": strconv.Itoa(a.Minutes), "Missing": missing,
 		}))
 	}
 	return strings.Join(all, "\n")

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
@@ -22,10 +23,10 @@ func TestStack_HasArchitectureOfRelease(t *testing.T) {
 }
 
 func TestAlarms_NameTheirRunbook(t *testing.T) {
-	for _, a := range alarms {
-		link := "#alarm-" + a.name + `"`
-		if docs.Report("Alarm "+a.name) == "" || !strings.Contains(CloudFormation(), link) || !strings.Contains(TerraformModule(), link) {
-			t.Errorf("%s lacks its section in docs/reports.md, or the link to it", a.name)
+	for _, a := range monitoring.Alarms() {
+		link := "#alarm-" + a.Name + `"`
+		if docs.Report("Alarm "+a.Name) == "" || !strings.Contains(CloudFormation(), link) || !strings.Contains(TerraformModule(), link) {
+			t.Errorf("%s lacks its section in docs/reports.md, or the link to it", a.Name)
 		}
 	}
 }
