@@ -46,7 +46,7 @@ func (t *turn) discoverStray(o origin) verdict {
 	default:
 		v.why += ": keeping it, because no cluster with a quorum was found"
 		if t.Now.Sub(t.entered) > memberListTimeout { // the remedy would be wrong while a cluster can still be found
-			v.advise(o.code(), v.why+"; "+o.remedy(), Remedy{Action: Recover})
+			v.advise(o.code(), v.why+"; "+o.remedy(t), Remedy{Action: Recover})
 		}
 	}
 	return v

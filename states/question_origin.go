@@ -1,6 +1,9 @@
 package states
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // origin answers whose data is on the disk, and whether it continues the history of the cluster. No
 // server may run on data that does not: two servers would vote as one member, or clients would read
@@ -52,9 +55,14 @@ func (t *turn) wouldFork() bool {
 		_, listed := c.Member(t.Disk.Member)
 		return !listed || c.continuesVoters(recorded) // else the members that respond have joined it since
 	}
-	alone, seen := *t, *t.Observation
-	seen.Cluster.Members, alone.Observation = []Member{{ID: t.Disk.Member, Name: t.Disk.Name}}, &seen
-	return alone.mayContinueElsewhere(recorded)
+	return t.asOnlyMember().mayContinueElsewhere(recorded)
+}
+
+// asOnlyMember returns the turn with the member list that a server on forced data would show.
+func (t *turn) asOnlyMember() *turn {
+	only, seen := *t, *t.Observation
+	seen.Cluster.Members, only.Observation = []Member{{ID: t.Disk.Member, Name: t.Disk.Name}}, &seen
+	return &only
 }
 
 // isRestoredTooLate reports whether the instances have formed another cluster while this one restored
@@ -164,12 +172,16 @@ func (o origin) code() Code {
 	return DataSwapped
 }
 
-func (o origin) remedy() string {
+func (o origin) remedy(t *turn) string {
 	if o == ofAnother {
 		return "move the volume back to that instance, or move the data away if it is not needed"
 	}
 	if o == forced {
-		return "start the other members, or terminate their instances to continue with this data"
+		var others []string
+		for _, v := range slices.DeleteFunc(t.recordedVoters(), func(v Voter) bool { return !t.asOnlyMember().isElsewhere(v) }) {
+			others = append(others, v.Instance)
+		}
+		return "start the other members, or to continue with this data, terminate " + strings.Join(others, ", ")
 	}
 	return "start the other members, or delete appliance.json beside the data to start a server on it; if it is a copy, first stop the source instance"
 }

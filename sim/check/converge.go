@@ -29,7 +29,9 @@ type Quiet struct {
 	since   map[due]time.Duration // when something became due that is not done yet
 	upgrade time.Duration         // when nothing but the upgrade was left to do; 0: not yet
 	lost    *etcdfake.Cluster     // whose data is lost for good
-	before  past                  // when nothing more had to change
+	// mayRecover is set if only a learner may keep automatic recovery from applying: it does if it has the newest data.
+	mayRecover bool
+	before     past // when nothing more had to change
 }
 
 // past is what had happened before the last phase of a run.
@@ -165,6 +167,7 @@ type remains struct {
 	alive     int // members whose instances are not terminated
 	unhealthy int // alive members that hang and are marked unhealthy
 	empty     int // alive members with an empty disk
+	learning  int // alive learners that have started
 	added     int // alive learners that have never started, and so have neither a vote nor data
 }
 
@@ -180,6 +183,8 @@ func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
 			r.alive++
 			if m.Learner && !m.Started() {
 				r.added++
+			} else if m.Learner {
+				r.learning++
 			}
 		}
 		switch {
@@ -353,6 +358,8 @@ func (q *Quiet) watchLoss() {
 		}
 		return
 	}
+	r := q.check.remainsOf(cluster)
+	q.mayRecover = q.check.recoversByItself(cluster, r) && r.left+r.learning == r.alive-r.added
 	q.world.Run(q.world.Now + time.Minute) // for commands that were sent before
 	if q.world.Served() != cluster {
 		return // it was terminated before its claim was closed, so another one may replace it, and S1 checks that
@@ -376,7 +383,7 @@ func leavesLossAlone(q *Quiet) error {
 	}
 	halts := q.world.Plan.Loss == states.HaltOnTotalLoss && q.check.unclosed == q.before.unclosed // no daemon can know that the cluster of an open claim has served
 	replaceable := !halts && !slices.ContainsFunc(q.world.Nodes, survives)
-	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) {
+	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) && !q.check.excuses(recoveredBesideLearner, q.mayRecover) {
 		return err
 	}
 	return nil

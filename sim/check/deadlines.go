@@ -145,7 +145,8 @@ func (q *Quiet) rests(n *world.Node) bool {
 		return false
 	}
 	disk := n.Etcd.Disk().Inspect()
-	return !q.check.excuses(foreignDataWaits, (disk.Swapped || disk.Name != "" && disk.Name != n.ID) && !c.HasQuorum())
+	isForeign := disk.Swapped || disk.Name != "" && disk.Name != n.ID || n.Etcd.HasDroppedVoters()
+	return !q.check.excuses(foreignDataWaits, isForeign && !c.HasQuorum())
 }
 
 // finishesUpgrade is L5, from the moment when nothing but the upgrade is left to do. A halt ends the upgrade.
