@@ -23,6 +23,8 @@ type Archive struct {
 	HasNoSource  bool   // it failed because its data does not exist or is damaged, so another attempt fails too
 	Restored     int64  // the revision of the data that this daemon has restored, before it was raised; 0 if it has not
 	Replaced     uint64 // the cluster that the restored one replaces
+	// RestoredUpTo is when the archive received the last write of that data; zero if it was not built from the archive.
+	RestoredUpTo time.Time
 	Staging      Staging
 }
 

@@ -82,8 +82,11 @@ func changesCluster(cmd *cobra.Command, args []string) bool {
 // publicLine returns the command line without what can be a key or a password.
 func publicLine(cmd *cobra.Command) string {
 	line := nameOf(cmd)
+	if line == "allow" { // its argument is a role
+		line += " " + strings.Join(cmd.Flags().Args(), " ")
+	}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if slices.Contains([]string{"to", "at", "revision", "keep-after", "cluster-id", "new-key"}, f.Name) {
+		if slices.Contains([]string{"to", "at", "revision", "keep-after", "cluster-id", "new-key"}, f.Name) || f.Name == "user" && cmd.Name() == "allow" {
 			line += " --" + f.Name + " " + f.Value.String()
 		} else if f.NoOptDefVal != "" && f.Value.String() == f.NoOptDefVal {
 			line += " --" + f.Name

@@ -265,7 +265,8 @@ func (l *life) loseEverything() {
 		if firing := l.Firing(time.Now().Add(time.Minute)); !slices.Contains(firing, "restored") {
 			return fmt.Errorf("the alarm for a restore does not fire, only %q", firing)
 		}
-		return nil
+		return fromLaptop(l.ctx, l.t, l.Rig, "events", 0,
+			fmt.Sprintf(`(?s)replaces cluster %016x, without the data of i-.* restored revision \d+, which was archived at .* clients can write again`, old))
 	})
 }
 

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +24,8 @@ type Recorder struct {
 	latest  []Event // replaced and never changed, because snapshots share it
 	started bool
 	exited  time.Time
-	reports []states.Report
+	reports []standing
+	outcomes
 }
 
 // Turned records the events of a turn, and returns the latest ones, the oldest first.
@@ -40,26 +42,19 @@ func (r *Recorder) Turned(f *states.Observation, d *states.Decision) []Event {
 	if d.From != d.To {
 		r.transition(f, d)
 	}
+	r.noteOutcomes(f, d)
 	for _, c := range d.Commands {
 		if kind, why := kindOf(c, f, d); kind != "" {
 			r.addOnce(f, Event{Kind: kind, What: c.String(), Why: why})
 		}
 	}
-	for _, report := range lacking(r.reports, d.Reports) {
-		r.add(f, Event{Kind: Raised, Report: report.Code, What: report.String()})
-	}
-	for _, report := range lacking(d.Reports, r.reports) {
-		r.add(f, Event{Kind: Cleared, Report: report.Code, What: string(report.Code)})
-	}
-	r.reports = d.Reports
+	r.noteReports(f, d.Reports)
 	return r.latest
 }
 
 func (r *Recorder) transition(f *states.Observation, d *states.Decision) {
 	why := strings.Join(d.Because, "; ")
 	switch {
-	case d.To == states.Bootstrapping:
-		r.add(f, Event{Kind: Cluster, What: "starts a new cluster", Why: why})
 	case d.To == states.Leaving:
 		r.add(f, Event{Kind: Instance, What: "leaves", Why: why})
 	case d.To == states.LeadingHousekeeping:
@@ -86,7 +81,7 @@ func kindOf(c states.Command, f *states.Observation, d *states.Decision) (kind K
 		return Upgrade, ""
 	case states.HaltUpgrade:
 		return Upgrade, d.Why
-	case states.Disarm:
+	case states.Disarm, states.RaiseCorrupt:
 		return Cluster, d.Why
 	case states.RestoreData:
 		if !c.Stage {
@@ -107,17 +102,6 @@ func causeOf(claim *states.ClaimRecord) string {
 	return "automatic: no member is left"
 }
 
-// lacking returns one of the reports for each code that a list lacks. The text of a standing report changes.
-func lacking(list, reports []states.Report) (lacks []states.Report) {
-	for _, r := range reports {
-		same := func(other states.Report) bool { return other.Code == r.Code }
-		if !slices.ContainsFunc(list, same) && !slices.ContainsFunc(lacks, same) {
-			lacks = append(lacks, r)
-		}
-	}
-	return lacks
-}
-
 func (r *Recorder) addOnce(f *states.Observation, e Event) {
 	repeats := func(old Event) bool { return old.What == e.What && f.Now.Sub(old.Time).Abs() < repeatAfter }
 	if !slices.ContainsFunc(r.latest, repeats) {
@@ -126,7 +110,7 @@ func (r *Recorder) addOnce(f *states.Observation, e Event) {
 }
 
 func (r *Recorder) add(f *states.Observation, e Event) {
-	e.Time, e.Instance = f.Now.UTC(), f.Self.ID
+	e.Time, e.Instance = cmp.Or(e.Time, f.Now).UTC(), f.Self.ID
 	r.latest = slices.Concat(r.latest[max(0, len(r.latest)-kept+1):], []Event{e})
 	if r.Emit != nil {
 		r.Emit(e)

@@ -18,15 +18,15 @@ func TestRecorder_RecordsEachChangeOnce(t *testing.T) {
 		{Commands: remove, Reports: []states.Report{{Code: states.ArchiveBehind, Text: "1m"}}},
 		{Commands: remove, Reports: []states.Report{{Code: states.ArchiveBehind, Text: "2m"}}},
 		{Commands: []states.Command{states.RestoreData{Clusters: []uint64{7}, Stage: true}}},
-		{Commands: []states.Command{states.RestoreData{Clusters: []uint64{7}}}},
+		{Commands: []states.Command{states.RestoreData{Clusters: []uint64{7}}}, Reports: []states.Report{{Code: states.DataLost}}}, // it does not last
 		{From: states.Running, To: states.Leaving, Because: []string{"spot interruption"}},
 	} {
-		f.Now = f.Now.Add(time.Second)
+		f.Now = f.Now.Add(settleTime)
 		r.Turned(&f, &d)
 	}
 	const want = `instance: daemon 1 started at 10.0.0.1
 member: remove member b (i-b): terminated
-raised: archive_behind: 1m
+raised: archive_behind: 2m
 cleared: archive_behind
 restore: restore the data of cluster [7] from the archive (automatic: no member is left)
 instance: leaves (spot interruption)
@@ -39,5 +39,41 @@ instance: leaves (spot interruption)
 func TestPrintable_ReplacesControlCharacters(t *testing.T) {
 	if got := Printable("odd\x1b\a\u202ename"); got != "odd   name" {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestRecorder_TellsOutcomeOfLoss(t *testing.T) {
+	got := ""
+	r := Recorder{started: true, Emit: func(e Event) { got += e.Time.Format("04:05 ") + e.Text() + "\n" }}
+	f := states.Observation{Self: states.Self{ID: "i-a", Address: "10.0.0.1"}, Now: time.Unix(0, 0), DNS: states.DNS{Configured: true}}
+	d := states.Decision{From: states.Running, To: states.Running}
+	for _, change := range []func(){
+		func() {
+			f.Claim.Record = states.ClaimRecord{State: states.ClaimFormed, Members: []states.ClaimMember{{ID: "i-a", Address: "10.0.0.1"}, {ID: "i-b", Address: "10.0.0.2"}}}
+			f.Disk.Joined, f.Service = true, states.Service{Unserved: f.Now, Others: []states.Probe{{Address: "10.0.0.2", Serves: states.No}}}
+		},
+		func() {},
+		func() {
+			f.Claim.Record, f.Disk = states.ClaimRecord{State: states.ClaimPending, Token: "t-auto"}, states.Disk{Restored: true, Token: "t-auto"}
+			f.Archive = states.Archive{Restored: 42, Replaced: 7, RestoredUpTo: time.Unix(5, 0)}
+		},
+		func() {
+			f.Cluster.Local, f.Service = states.Local{Answers: states.Yes, MemberID: 1, Leader: 1}, states.Service{}
+			d.From, d.To = states.LeadingHousekeeping, states.LeadingHousekeeping
+		},
+		func() { f.DNS.Records = []states.Record{{Type: "A", Values: []string{"10.0.0.1"}}} },
+		func() {},
+	} {
+		f.Now = f.Now.Add(outageAfter)
+		change()
+		r.Turned(&f, &d)
+	}
+	const want = `00:10 clients cannot write: no member serves
+00:30 replaces cluster 0000000000000007, without the data of i-b
+00:30 restored revision 42, which was archived at 1970-01-01 00:00:05 UTC; any later write is missing
+00:50 clients can write again
+`
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

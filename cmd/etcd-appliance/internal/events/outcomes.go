@@ -1,0 +1,81 @@
+package events
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// outageAfter is longer than an election.
+const outageAfter = 10 * time.Second
+
+// outcomes is what a [Recorder] remembers to tell what has happened to the data and the clients.
+type outcomes struct {
+	members  []states.ClaimMember // of the last cluster that is known to have formed
+	founding string               // why this daemon tries to start a cluster, until it does
+	restored string               // the token of the last restore whose result was recorded
+	unserved bool                 // clients could not write, and no event has said that they can again
+}
+
+func (r *Recorder) noteOutcomes(f *states.Observation, d *states.Decision) {
+	claim := &f.Claim.Record
+	if claim.State == states.ClaimFormed {
+		r.members = claim.Members
+	}
+	if d.To == states.Bootstrapping && d.From != d.To {
+		r.founding = strings.Join(d.Because, "; ")
+	}
+	if r.founding != "" && slices.ContainsFunc(d.Commands, formsCluster) { // several instances can try, and one gets the claim
+		r.add(f, Event{Kind: Cluster, What: "starts a new cluster", Why: r.founding})
+		r.founding = ""
+	}
+	if f.Archive.Restored != 0 && f.Disk.Restored && f.Disk.Token != r.restored {
+		r.restored, r.unserved = f.Disk.Token, true
+		r.noteRestore(f)
+	}
+	since := f.Service.Unserved
+	switch {
+	case !r.unserved && f.Disk.Joined && f.Served() == states.No && f.Now.Sub(since) >= outageAfter:
+		r.unserved = true
+		r.add(f, Event{Time: since, Kind: Cluster, What: "clients cannot write: no member serves"})
+	case r.unserved && f.Local().Serves() && f.Served() == states.Yes && isReachable(f, d):
+		if r.unserved = false; d.To == states.LeadingHousekeeping {
+			r.add(f, Event{Kind: Cluster, What: "clients can write again"})
+		}
+	}
+}
+
+func formsCluster(c states.Command) bool {
+	start, isStart := c.(states.StartEtcd)
+	restore, isRestore := c.(states.RestoreData)
+	return isStart && start.State == states.ClusterNew || isRestore && !restore.Stage
+}
+
+// isReachable reports whether clients can find the cluster, as far as this daemon knows. Only the leader reads DNS.
+func isReachable(f *states.Observation, d *states.Decision) bool {
+	if d.To != states.LeadingHousekeeping || !f.DNS.Configured {
+		return true
+	}
+	return slices.ContainsFunc(f.DNS.Records, func(r states.Record) bool { return r.Type == "A" && slices.Contains(r.Values, f.Self.Address) })
+}
+
+// noteRestore records what is lost, and the recovery point.
+func (r *Recorder) noteRestore(f *states.Observation) {
+	var lost []string
+	for _, m := range r.members {
+		if m.ID != f.Self.ID {
+			lost = append(lost, m.ID)
+		}
+	}
+	if f.Claim.Record.IsAutomatic() && len(lost) > 0 {
+		r.add(f, Event{Kind: Restore, What: fmt.Sprintf("replaces cluster %016x, without the data of %s", f.Archive.Replaced, strings.Join(lost, ", "))})
+	}
+	point := fmt.Sprintf("restored revision %d", f.Archive.Restored)
+	if at := f.Archive.RestoredUpTo; !at.IsZero() {
+		point += ", which was archived at " + at.UTC().Format(time.DateTime) + " UTC"
+	}
+	r.add(f, Event{Kind: Restore, What: point + "; any later write is missing"})
+}
