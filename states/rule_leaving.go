@@ -122,6 +122,9 @@ func (t *turn) handOver() (verdict, bool) {
 		return v, false // it has left
 	case !t.hasFreshMembers():
 		v.why = "instance is being terminated: checking the other members"
+		if !t.withdrawal.began.IsZero() { // the daemon was paused, and has tried nothing meanwhile
+			v.withdrawal = withdrawal{began: t.Now, done: t.withdrawal.done}
+		}
 		return v, t.Ending.Shutdown != Yes || t.Now.Sub(t.Ending.Requested) < lastCheckWait
 	case leads && t.staysInGroup(next):
 		// The leadership also moves if this member cannot leave yet: only the leader removes terminated members, and

@@ -233,6 +233,8 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 		return hungMayBeMember, "the quorum is lost, and an instance hangs that its group takes for healthy"
 	case left < states.Quorum(voters):
 		return majorityOfDataLost, fmt.Sprintf("faults left the data of %d of %d voters", left, voters)
+	case !cluster.HasQuorum() && slices.ContainsFunc(w.Running(), restsForced):
+		return majorityOfDataLost, "an operator has forced a member, whose server has ended while its former voters may return"
 	case cluster.Undecided():
 		return noMajorityAgrees, "faults left members with different data, and no majority"
 	case c.forcedAmongEmpty(cluster):
@@ -301,6 +303,15 @@ func (c *Checker) hangsUnnoticed(n *world.Node) bool {
 
 func isForcedMember(n *world.Node, cluster *etcdfake.Cluster) bool {
 	return !n.Terminated && !n.Hung && n.Etcd.WasForcedInto(cluster)
+}
+
+// restsForced reports whether no server runs on forced data, and a voter that it has dropped is not terminated.
+func restsForced(n *world.Node) bool {
+	isLeft := func(v states.Voter) bool {
+		other := n.World.Node(v.Instance)
+		return other != nil && other != n && !other.Terminated
+	}
+	return !n.Etcd.Running() && n.Etcd.HasDroppedVoters() && slices.ContainsFunc(states.ParseVoters(n.Etcd.Disk().Inspect().KnownVoters), isLeft)
 }
 
 // forcedAmongEmpty reports whether the instances outside a forced history look like a quorum of

@@ -137,7 +137,11 @@ func (d *daemon) majorityHeld() uint64 {
 
 // keepsMajorityOfData is S2 for data that is set aside.
 func keepsMajorityOfData(c *Command) error {
-	if c.majority != 0 {
+	w := c.daemon.world
+	stays := func(n *world.Node) bool {
+		return !n.Terminated && !ending(n) && voterOf(n, w.Etcd.Cluster(c.majority)) != nil
+	}
+	if c.majority != 0 && !c.daemon.excuses(allHoldersEnd, w.Plan.Archive > 0 && ending(c.daemon.node) && !slices.ContainsFunc(w.Nodes, stays)) {
 		return fmt.Errorf("%s sets aside data that makes the majority of cluster %x", c.daemon.node, c.majority)
 	}
 	return nil

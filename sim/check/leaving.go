@@ -91,10 +91,11 @@ func outlastsDNS(c *Command) error {
 	}
 	_, interrupted := d.world.Cloud.IMDS(n.ID).SpotAction()
 	patience := lifetime + time.Minute
+	wasPublished := w.published || now-w.withdrawn < 30*time.Second // the longest pause after a request that has failed
 	switch {
 	case d.excuses(noTimeForDNS, d.process.Stopping || interrupted):
 	case d.excuses(clusterEndsWithGroup, d.endsWithGroup()):
-	case d.excuses(withdrawalHindered, w.published && now-w.needed >= patience && now-w.hindered < patience):
+	case d.excuses(withdrawalHindered, wasPublished && now-w.needed >= patience && now-w.hindered < patience):
 	case d.excuses(publishedAgain, w.returned && now-w.needed >= lifetime):
 	case d.excuses(migrationCanceled, c.leavesOnlyExternal()):
 	case d.excuses(restartsUnaware, c.name == stopEtcd && c.served().UpgradeOwner() == n.ID):
