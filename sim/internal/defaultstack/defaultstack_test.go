@@ -81,7 +81,7 @@ func TestDefaultStack_EqualsTheTemplate(t *testing.T) {
 
 // The template gets its alarms from a table in Go, so this reads the rows of that table.
 func TestAlarms_EqualTheTemplate(t *testing.T) {
-	text, err := os.ReadFile("../../../cmd/etcd-appliance/internal/templates/alarms.go")
+	text, err := os.ReadFile("../../../cmd/etcd-appliance/internal/status/monitoring/alarms.go")
 	if err != nil {
 		t.Fatal(err)
 	}

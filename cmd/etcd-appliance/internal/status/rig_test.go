@@ -90,6 +90,7 @@ func board() *Board {
 	b.Called("EC2", "DescribeInstances", awsclient.OK)
 	b.Called("EC2", "DescribeInstances", awsclient.Throttled)
 	b.Certified(papers())
+	b.Recorder.Turned(&states.Observation{Now: noon.Add(-time.Minute)}, &states.Decision{Reports: wonLeadership.Reports}) // so that the report has lasted
 	b.turn(leading(), wonLeadership)
 	return b
 }
