@@ -33,10 +33,12 @@ type remnant struct {
 	status   effects.EtcdStatus      // zero if its client port does not respond
 }
 
-// equals reports whether two observations lead to the same plan.
+// equals reports whether two observations lead to the same plan. The last leader's daemon archives for
+// some seconds after the quorum is lost, which matters only beyond the survivor's revision.
 func (s *remains) equals(o *remains) bool {
 	same := func(a, b remnant) bool { return a.String() == b.String() }
-	return s.On.ID == o.On.ID && s.compared == o.compared && s.archived == o.archived && slices.EqualFunc(s.members, o.members, same)
+	sameRevision := max(s.archived, s.On.Revision) == max(o.archived, o.On.Revision)
+	return s.On.ID == o.On.ID && s.compared == o.compared && sameRevision && slices.EqualFunc(s.members, o.members, same)
 }
 
 // observe asks everything that is left of the cluster.

@@ -131,3 +131,13 @@ func TestRecover_NamesRestoreIfNoMemberResponds(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestRecover_KeepsPlanWhileArchiveCatchesUp(t *testing.T) {
+	planned := remains{Recovery: states.Recovery{On: states.Remnant{Revision: 102}}, archived: 2}
+	for archived, holds := range map[int64]bool{2: true, 102: true, 103: false} {
+		now := planned
+		if now.archived = archived; now.equals(&planned) != holds {
+			t.Errorf("the archive ends at revision %d: the plan holds: %t", archived, !holds)
+		}
+	}
+}
