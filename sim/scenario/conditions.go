@@ -152,6 +152,9 @@ func (p *player) waitWhole(limit time.Duration) error {
 			p.excused = excuse
 			return fmt.Errorf("excused: %s", excuse)
 		}
+		if w.Now-begun > 2*time.Minute && w.AwaitsApproval() { // stabilize pages an operator, and then demands a whole cluster
+			return fmt.Errorf("the restored data awaits approval")
+		}
 		if w.Now-begun > limit {
 			w.Fail("L1", "not whole after %s: %s", limit, pending)
 		}

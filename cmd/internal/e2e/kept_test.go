@@ -85,7 +85,7 @@ func loseAllButOneCopy(c *archivedCluster, view *clusterview.View) *clusterview.
 	if err := os.RemoveAll(wiped.data(wiped.member)); err != nil {
 		c.t.Fatal(err)
 	}
-	forced.force()
+	forced.forceAndLeave() // its daemon would not start a server on that data
 	forced.release()
 	wiped.release()
 	if _, err := c.Wait(c.ctx, func(v *clusterview.View) error {
