@@ -35,7 +35,8 @@ func (t *turn) planUpgrade(v *verdict) {
 		why = t.acquireUpgradeLock(v, lock)
 	}
 	progress := t.describeChange(&lock) + why
-	if t.Now.Sub(t.wantedByAllSince()) > reportAfter && u.Lock.Owner == "" && lock.Change() != Defragmentation {
+	isExpected := u.Lock.Owner != "" || lock.Change() == Defragmentation || u.Halted.Owner == "" && t.hasLeavingMember()
+	if t.Now.Sub(t.wantedByAllSince()) > reportAfter && !isExpected {
 		v.report(UpgradeBlocked, progress)
 	}
 	if t.Now.Sub(t.wantedSince()) < newLockPeriod {

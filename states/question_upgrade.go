@@ -3,6 +3,7 @@ package states
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -263,6 +264,15 @@ func (t *turn) upgradeBlocked(lock *UpgradeLock) string {
 		}
 	}
 	return t.Cluster.UpgradeBlocked(lock, t.Group.Desired)
+}
+
+// hasLeavingMember reports whether a healthy member's instance is being terminated, as for most of an
+// instance refresh. It reports itself if it cannot leave.
+func (t *turn) hasLeavingMember() bool {
+	return slices.ContainsFunc(t.Cluster.Members, func(m Member) bool {
+		in, _ := t.Group.Instance(m.Key())
+		return in.Leaving && m.Health == Yes
+	})
 }
 
 // othersRemain reports whether another voter does not run the target of the lock yet.

@@ -109,3 +109,14 @@ func TestHalt_RecordIsComplete(t *testing.T) {
 		t.Errorf("%+v, want a halt %+v", got.Commands, want)
 	}
 }
+
+// The report would stand for the whole refresh, and raise the alarm for standing reports.
+func TestUpgrade_IsNotReportedAsBlockedByRefresh(t *testing.T) {
+	for instance, reported := range map[string]bool{"leaving": false, "running": true} {
+		got := leader(t, "installed 3.6 3.7", "process running 3.6", "group desired 3: i-a running, i-b running, i-c running, i-d "+instance,
+			"members 7 at 3.6 leader i-a: i-a 3.6.16, i-b 3.6.16, i-c 3.6.16, i-d 3.6.16").lasting(t, 2)
+		if _, is := reportOf(got, UpgradeBlocked); is != reported {
+			t.Errorf("i-d is %s: %s: reports %v", instance, got.Why, got.Reports)
+		}
+	}
+}
