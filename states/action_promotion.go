@@ -52,7 +52,7 @@ func (t *turn) mustCompare(me *Member) bool {
 	return !isConfirmed && (t.comparesAs(me.ID, No) || c.At.Sub(t.Local().Since) < compareRetry)
 }
 
-// hasWrongCopy reports whether this learner's data differs from that of the voters, which agree.
+// hasWrongCopy reports whether this learner's data differs from the voters', which agree.
 func (t *turn) hasWrongCopy() bool {
 	me, listed := t.Cluster.Member(t.Disk.Member)
 	isCopy := listed && me.Learner && !t.Disk.Joined && t.Now.Sub(t.Upkeep.Compared.At) < comparisonAge

@@ -63,7 +63,7 @@ type Earlier struct {
 	Source uint64 // the newest cluster in [Config.RestoreFrom]
 }
 
-// Testimony is which voters had the data of the archive, when this daemon last compared them with it.
+// Testimony is the result of this daemon's last comparison of the voters' data with the archive.
 type Testimony struct {
 	Running bool
 	At      time.Time // when that ended; zero if it never did

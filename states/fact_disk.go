@@ -43,7 +43,7 @@ type Disk struct {
 	// on the data of a learner.
 	Joined   bool
 	Restored bool // the data was restored for a new cluster
-	// Token is that of the claim for which the data was restored; empty unless Restored is set.
+	// Token identifies the claim for which the data was restored; empty unless Restored is set.
 	Token    string
 	SetAside bool // data of an earlier member is kept beside this data
 	// Encryption is that of the server that runs, or ran last.

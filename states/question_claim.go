@@ -99,7 +99,7 @@ func (t *turn) tokenAt(at time.Time) string {
 // isEarlierToken reports whether both tokens have a time, and the first is from before the second.
 func isEarlierToken(a, b string) bool {
 	secondOf := func(token string) int64 {
-		for _, part := range slices.Backward(strings.Split(token, "-")) { // a suffix says who has made it
+		for _, part := range slices.Backward(strings.Split(token, "-")) { // a suffix may follow the time
 			if second, err := strconv.ParseInt(part, 10, 64); err == nil {
 				return second
 			}

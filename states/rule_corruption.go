@@ -11,9 +11,10 @@ import (
 const testimonyAge = 5 * time.Minute
 
 // clearCorrupt ends the alarm CORRUPT, which etcd raises when members have different data. The leader compares the data of
-// all voters itself, because 3.5 does not say which member is wrong. If a majority has the same data, or else
-// the archive has that of some members, the leader removes a member with other data. Its own daemon then sets that data aside and joins again with an empty disk, as after any
-// removal. This is faster than to replace the instance, and needs no AWS.
+// all voters itself, because 3.5 does not say which member is wrong. The majority's data
+// counts as correct; without a majority, the data that matches the archive does. The leader removes
+// a member with other data, whose daemon sets it aside and joins again with an empty disk, as after
+// any removal. This is faster than to replace the instance, and needs no AWS.
 //
 // One member is removed at a time, and the next only when all that remain are healthy. Once all voters have the same data,
 // the leader disarms the alarm. Under the alarm etcd writes no keys, so no instance can acquire the join lock. This is
