@@ -36,6 +36,7 @@ var duties = []duty{
 	{(*turn).reviewData, []State{Running, LeadingHousekeeping, Leaving}},
 	{(*turn).noteEarlierData, []State{LeadingHousekeeping}},
 	{(*turn).reportFailedClaim, []State{Bootstrapping, Running}},
+	{(*turn).reportReview, []State{Discovering, LeadingHousekeeping, Leaving}},
 	{(*turn).reportLaunches, []State{LeadingHousekeeping}},
 	{(*turn).reportSurplus, []State{LeadingHousekeeping}},
 	{(*turn).reportSilentDaemons, serving},

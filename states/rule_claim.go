@@ -1,6 +1,9 @@
 package states
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // readClaim lets the members of a replaced cluster learn that from the claim. Its leader reads the
 // claim at all times, and stops first. The others read it while they have no leader, or their server
@@ -62,4 +65,18 @@ func (t *turn) isAwaitedInVain() bool {
 		return t.RecoverAfter != 0 && isLost && t.quorumTerminated()
 	}
 	return t.restoresAfterLoss() && t.Now.Sub(later(t.entered, t.LastServer)) >= reportAfter && t.silentPeer() == ""
+}
+
+// reviewDelay is how long restored data waits for its approval before that is reported.
+const reviewDelay = 10 * time.Minute
+
+// reportReview reports restored data that nobody approves: the operator may have lost his connection, and
+// the cluster has one member. Every daemon does, because that of the member may be leaving, or down.
+func (t *turn) reportReview(v *verdict) {
+	if !t.Claim.Record.Restore.Review || t.Now.Sub(t.entered) <= reviewDelay || t.Restorer() == "" {
+		return
+	}
+	if t.Local().Serves() && t.claimIsOurs() || t.State == Discovering && len(t.runningClusters()) == 1 {
+		v.advise(RestoreFailed, reviewReason, Remedy{Approve, t.Restorer()})
+	}
 }

@@ -60,9 +60,6 @@ func (t *turn) publish(v *verdict) string {
 	}
 	if t.claimIsOurs() && t.Claim.Record.Restore.Review {
 		v.needs.Zone = slow
-		if t.Now.Sub(t.entered) > reviewDelay { // the operator may have lost his connection, and the cluster has one member
-			v.advise(RestoreFailed, reviewReason, Remedy{Approve, t.Self.ID})
-		}
 		return reviewReason
 	}
 	t.updateClaim(v)
@@ -205,9 +202,6 @@ func (t *turn) reportAlarm(v *verdict) {
 		v.report(EtcdAlarm, "etcd has raised the alarm "+alarm)
 	}
 }
-
-// reviewDelay is how long that lasts before it is reported.
-const reviewDelay = 10 * time.Minute
 
 // recordHistory adds this cluster to its history.
 func (t *turn) recordHistory(v *verdict) {

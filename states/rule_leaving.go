@@ -118,13 +118,12 @@ func (t *turn) handOver() (verdict, bool) {
 		return v, false
 	case local.Answers != Yes || t.Cluster.Known != Yes:
 		v.why = "instance is being terminated, but the cluster does not respond: keeping etcd running"
+		t.interruptWithdrawal(&v)
 	case !listed:
 		return v, false // it has left
 	case !t.hasFreshMembers():
 		v.why = "instance is being terminated: checking the other members"
-		if !t.withdrawal.began.IsZero() { // the daemon was paused, and has tried nothing meanwhile
-			v.withdrawal = withdrawal{began: t.Now, done: t.withdrawal.done}
-		}
+		t.interruptWithdrawal(&v)
 		return v, t.Ending.Shutdown != Yes || t.Now.Sub(t.Ending.Requested) < lastCheckWait
 	case leads && t.staysInGroup(next):
 		// The leadership also moves if this member cannot leave yet: only the leader removes terminated members, and
@@ -133,7 +132,7 @@ func (t *turn) handOver() (verdict, bool) {
 	case !me.Learner && !t.Cluster.canRemove(me.ID):
 		v.why = "instance is being terminated, but the other members have no quorum without it: keeping etcd running"
 		v.report(TerminationUnsafe, v.why)
-		v.withdrawal = withdrawal{began: t.Now, done: t.withdrawal.done} // this wait can take hours
+		t.interruptWithdrawal(&v)
 		if local.Leader == me.ID {
 			t.makeRoom(&v)
 		}
@@ -148,6 +147,13 @@ func (t *turn) handOver() (verdict, bool) {
 		return v, true
 	}
 	return v, t.Ending.Shutdown != Yes
+}
+
+// interruptWithdrawal restarts the patience with Route53, because this turn does not try it.
+func (t *turn) interruptWithdrawal(v *verdict) {
+	if !t.withdrawal.began.IsZero() {
+		v.withdrawal = withdrawal{began: t.Now, done: t.withdrawal.done}
+	}
 }
 
 // prepareRemoval takes a voter out of DNS and hands over the claim, if there is time. It reports
