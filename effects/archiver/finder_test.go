@@ -71,3 +71,31 @@ func TestRestore_NotesWhatIsMissing(t *testing.T) {
 		}
 	}
 }
+
+// damaged has no intact snapshot of cluster 8.
+type damaged struct{ histories }
+
+func (d *damaged) Build(ctx context.Context, p *archive.Plan, progress archive.Progress) (Database, error) {
+	if p.Folder == archive.ClusterID(8) {
+		return nil, archive.ErrDamaged
+	}
+	return d.histories.Build(ctx, p, progress)
+}
+
+func TestRestore_PassesOverClusterWithoutIntactSnapshot(t *testing.T) {
+	for want, clusters := range map[string][]uint64{archive.ClusterID(7): {8, 7}, "": {8}} {
+		bench, store, data := &bench{now: time.Unix(1e9, 0)}, newReplica(), &damaged{}
+		store.names = append(store.names, "snapshot/"+archive.ClusterID(8)+"/00000000000000000001-20261221T000000Z.db.zst")
+		p := bench.ports()
+		p.Store, p.Data = store, data
+		p.Servers = func() ([]states.MinorVersion, error) { return []states.MinorVersion{{Major: 3, Minor: 7}}, nil }
+		a := New(p)
+		a.Restore(states.RestoreData{Clusters: clusters})
+		if bench.run(); data.placed != want || !slices.Equal(slices.Compact(store.created), []string{"kept/" + archive.ClusterID(8) + ".txt"}) {
+			t.Errorf("%x: it has restored %q, and noted %q", clusters, data.placed, store.created)
+		}
+		if problem := a.Inspect().RestoreError; strings.Contains(problem, "damaged") != (want == "") {
+			t.Errorf("%x: the error is %q", clusters, problem)
+		}
+	}
+}

@@ -8,7 +8,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
-// noteUnrestored stores a notice for the changes of a cluster that was lost before its first
+// noteUnrestored stores a notice for the changes of a cluster without an intact
 // snapshot. The restore continues with the data that this cluster had started from.
 func (r *restorer) noteUnrestored(ctx context.Context, from archive.Store, cluster string) error {
 	folders, err := from.Folders(ctx)
@@ -19,7 +19,7 @@ func (r *restorer) noteUnrestored(ctx context.Context, from archive.Store, clust
 		if !strings.HasPrefix(folder, cluster) {
 			continue
 		}
-		why := fmt.Errorf("cluster %s has no snapshot, so its changes are not restored", folder)
+		why := fmt.Errorf("cluster %s has no intact snapshot, so its changes are not restored", folder)
 		r.ports.Log.Error().Str("cluster", folder).Msg(why.Error())
 		if err := archive.NoteFolder(ctx, r.ports.Store, folder, why); err != nil {
 			return fmt.Errorf("note in the archive what is missing: %w", err)

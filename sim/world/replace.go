@@ -61,7 +61,12 @@ func (w *World) StartEmpty() {
 }
 
 // AwaitsApproval reports whether the claim is that of a restore whose data no operator has approved.
-func (w *World) AwaitsApproval() bool {
+func (w *World) AwaitsApproval() bool { return strings.Contains(w.claimText(), " review=yes") }
+
+// ClaimsRestore reports whether the claim names a cluster to restore the data from.
+func (w *World) ClaimsRestore() bool { return strings.Contains(w.claimText(), " restore=") }
+
+func (w *World) claimText() string {
 	text := string(w.Cloud.Object(bucket, effects.ClaimKey(GroupName)))
 	for _, r := range w.Cloud.Records(w.ZoneID) {
 		if r.Type == "TXT" {
@@ -69,5 +74,5 @@ func (w *World) AwaitsApproval() bool {
 			text += strings.Join(parts, "")
 		}
 	}
-	return strings.Contains(text, " review=yes")
+	return text
 }
