@@ -250,7 +250,7 @@ func TestTemplate_StackRecoversOnlyOnRequest(t *testing.T) {
 			}
 			var data string
 			cloud.Do(func(c *awsfake.Cloud) { data, _ = c.IMDS(c.Instances()[0].ID).Get("user-data") })
-			if want := "ETCD_APPLIANCE_STATUS_ADDRESS=\n" + line + "      ETCD_APPLIANCE_RECOVER_AFTER=10m\n"; !strings.Contains(data, want) {
+			if want := "ETCD_APPLIANCE_STATUS_ADDRESS=0.0.0.0:2381\n" + line + "      ETCD_APPLIANCE_RECOVER_AFTER=10m\n"; !strings.Contains(data, want) {
 				t.Errorf("the user data lacks %q:\n%s", want, data)
 			}
 		})

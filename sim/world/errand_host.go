@@ -87,7 +87,7 @@ func (e *Errand) copies(_ context.Context, address string) ([]states.DataCopy, e
 		return nil, errNoDaemon
 	}
 	n := running[i]
-	isOpen := !n.World.Plan.Stack && e.Node.Etcd.Reaches(n.Etcd) // the stack's daemons serve their status on loopback
+	isOpen := n.World.Plan.Stack && e.Node.Etcd.Reaches(n.Etcd) // other daemons serve their status on loopback
 	if n.Daemon.Agent == nil || n.Daemon.Paused || n != e.Node && !isOpen {
 		return nil, errNoDaemon
 	}

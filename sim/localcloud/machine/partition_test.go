@@ -56,7 +56,7 @@ func cutsFromAWS(t *testing.T, c *cluster) {
 	heal(t, m)
 }
 
-// refusesStranger checks that the security group of the template allows clients to reach port 2379, and only members to reach 2380.
+// refusesStranger checks that the security group of the template allows clients to reach port 2379, and only members to reach 2380 and 2381.
 func refusesStranger(t *testing.T, c *cluster) {
 	m, other := c.follower(t), c.leader(t)
 	sh(t, m, "ip address add 10.0.9.9/16 dev eth0")
@@ -64,8 +64,10 @@ func refusesStranger(t *testing.T, c *cluster) {
 		const try = "curl --insecure --silent --max-time 2 --write-out '%{time_connect}' "
 		return sh(t, m, try+"--interface "+from+" https://"+other.Address+":"+port+" || true") != "0.000000"
 	}
-	if !connects(m.Address, "2380") || !connects("10.0.9.9", "2379") || connects("10.0.9.9", "2380") {
-		t.Error("want connections of a member to port 2380, and of another address to port 2379 only")
+	for _, port := range []string{"2380", "2381"} {
+		if !connects(m.Address, port) || !connects("10.0.9.9", "2379") || connects("10.0.9.9", port) {
+			t.Errorf("want connections of a member to port %s, and of another address to port 2379 only", port)
+		}
 	}
 	sh(t, m, "ip address delete 10.0.9.9/16 dev eth0")
 }

@@ -356,7 +356,7 @@ func (s *stack) check(t *testing.T, v Values, clients ...string) {
 	if s.tokens != "required" {
 		t.Errorf("tokens of the metadata service: %q", s.tokens)
 	}
-	want := []string{"2379-2380 itself"}
+	want := []string{"2379-2381 itself"}
 	for _, c := range clients {
 		want = append(want, "2379-2379 "+c)
 	}

@@ -61,6 +61,10 @@ type Values struct {
 	DataDevice      string // block device for the data; empty: the root file system
 }
 
+// statusForMembers lets recover and restore ask the other daemons which of them has the newest data.
+// The security group admits only members and Prometheus.
+const statusForMembers = "0.0.0.0:2381"
+
 // Release is the archive that a stack installs by default. Both values may be empty.
 type Release struct{ URL, SHA256 string }
 
@@ -98,7 +102,7 @@ func CloudFormationOf(r Release) string {
 		AuthorityKey: "${AuthorityKey}", Role: "${Role.Arn}", Operator: "${OperatorRole}", CertificatePort: "${CertificatePort}",
 		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}", HealthAddress: "${HealthAddress}",
 		LogGroup: "/etcd-appliance/${StackVersion}", SignalStack: "${AWS::StackName}", Login: true, SourceInS3: sourceVariable,
-		StatusAddress: "${StatusAddress}", Settings: "${Recovery}${MoreSettings}", Join: "${Join}",
+		StatusAddress: statusForMembers, Settings: "${Recovery}${MoreSettings}", Join: "${Join}",
 	}
 	policy := v.policy(onlyIf)
 	v.RestoreFrom, v.LogGroup, v.SignalStack = "${RestoreFrom}", "${LogGroup}", "${SignalStack}"
@@ -125,7 +129,7 @@ func Senza() string {
 	v := Values{
 		ClusterName: cluster, HostedZone: "{{Arguments.HostedZone}}", Group: "etcd-cluster-" + cluster,
 		Partition: "${AWS::Partition}", Region: "${AWS::Region}", Account: "${AWS::AccountId}", ArchiveURL: "s3://${Bucket}/" + cluster,
-		Role: "${EtcdRole.Arn}",
+		Role: "${EtcdRole.Arn}", StatusAddress: statusForMembers,
 	}
 	return renderStack("senza.yaml", v, IAMPolicy(v))
 }

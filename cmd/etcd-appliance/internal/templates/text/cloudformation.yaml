@@ -398,7 +398,7 @@ Resources:
       SourceSecurityGroupId: !GetAtt SecurityGroup.GroupId
       IpProtocol: tcp
       FromPort: 2379
-      ToPort: 2380
+      ToPort: 2381
       Description: members
 
   BalancerSecurityGroup:
@@ -556,7 +556,6 @@ Resources:
             HealthAddress: !If [Balance, "0.0.0.0:2383", ""]
             LogGroup: !If [Monitor, !Sub "/etcd-appliance/${StackVersion}", ""]
             SignalStack: !If [Wait, !Ref "AWS::StackName", ""]
-            StatusAddress: !If [Scrape, "0.0.0.0:2381", ""]
             # The default adds no line, because other user data replaces every instance.
             Recovery: !If [Recover, "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n      ", ""]
             MoreSettings: !Join ["\n      ", !Split [";", !Ref Settings]]

@@ -69,7 +69,7 @@ Resources:
       SourceSecurityGroupId: {"Fn::GetAtt": [SecurityGroup, GroupId]}
       IpProtocol: tcp
       FromPort: 2379
-      ToPort: 2380
+      ToPort: 2381
       Description: members
 
   # The archive is retained when the stack is deleted.

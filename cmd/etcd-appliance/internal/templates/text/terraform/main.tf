@@ -210,7 +210,7 @@ resource "aws_vpc_security_group_ingress_rule" "members" {
   description                  = "members"
   ip_protocol                  = "tcp"
   from_port                    = 2379
-  to_port                      = 2380
+  to_port                      = 2381
   referenced_security_group_id = aws_security_group.cluster.id
 }
 
