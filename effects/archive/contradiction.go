@@ -18,19 +18,19 @@ func (p *Plan) Contradicts(ctx context.Context, path string, after int64) (bool,
 	if p.Base.Revision > after { // the events before a snapshot may not be archived yet
 		return p.contradictsKeys(ctx, path)
 	}
-	errDiverged := errors.New("diverged")
+	errContradicted := errors.New("contradicted")
 	err := viewFile(path, func(tx *bolt.Tx) error {
 		if last := latest(tx); last < p.Revision {
 			return fmt.Errorf("the database ends at revision %d, before %d", last, p.Revision)
 		}
 		return readEvents(ctx, p.Store, objectsAfter(p.Events, p.Folder, after), after, p.Revision, false, func(r Revision) error {
 			if !hasRevision(tx, r) {
-				return errDiverged
+				return errContradicted
 			}
 			return nil
 		})
 	})
-	if errors.Is(err, errDiverged) {
+	if errors.Is(err, errContradicted) {
 		return true, nil
 	}
 	return false, err

@@ -18,10 +18,10 @@ import (
 )
 
 var (
-	errOvertaken = errors.New("another writer has archived these revisions")
-	errHole      = errors.New("the watch has lost revisions")
-	errStalled   = errors.New("the watch receives nothing although the cluster changes")
-	errSpool     = errors.New("too many events wait for the store")
+	errOvertaken   = errors.New("another writer has archived these revisions")
+	errRevisionGap = errors.New("the watch has lost revisions")
+	errStalled     = errors.New("the watch receives nothing although the cluster changes")
+	errSpool       = errors.New("too many events wait for the store")
 )
 
 // head is the end of what is archived.
@@ -36,24 +36,22 @@ type head struct {
 
 // events is what the goroutine of the events knows.
 type events struct {
-	head    head
-	behind  bool     // others may have written after head
-	others  *trail   // what they have written, and the watch of this writer has not delivered; nil: nothing
-	proven  int64    // the end of the archive when the cluster had proved to have its history, before a watch began
-	broken  int64    // the end of the archive that the cluster cannot continue, because it has compacted the next revisions
-	pending *pending // received, but not archived
-	sent    []string // checksums of the headers of objects that may be in the store, because a request has failed
-	flushAt time.Time
-	retry   backoff         // of the store
-	yields  backoff         // to another writer
-	leases  leases          // whose TTL is in the archive, or in pending
-	ttls    map[int64]int64 // of leases in events that are not in pending yet
-	began   int64           // revision of the cluster when it was asked last: from then on the watch delivers what is new
-	asked   time.Time       // when that request began
-	told    time.Time       // and when it ended
-	missed  int64           // a second in Unix time: what the watch had not delivered then was written after it began
-	heard   time.Time       // when a watch last delivered a new revision
-	listed  listing
+	head     head
+	others   *trail   // what other writers have added, and the cluster has not been compared with; nil: nothing
+	gapAfter int64    // the revision after which events are lost: compacted, or dropped from the spool
+	pending  *pending // received, but not archived
+	sent     []string // checksums of the headers of objects that may be in the store, because a request has failed
+	flushAt  time.Time
+	retry    backoff         // of the store
+	yields   backoff         // to another writer
+	leases   leases          // whose TTL is in the archive, or in pending
+	ttls     map[int64]int64 // of leases in events that are not in pending yet
+	began    int64           // revision of the cluster when it was asked last: from then on the watch delivers what is new
+	asked    time.Time       // when that request began
+	told     time.Time       // and when it ended
+	missed   int64           // a second in Unix time: what the watch had not delivered then was written after it began
+	heard    time.Time       // when a watch last delivered a new revision
+	listed   listing
 }
 
 // listing is the last look for a later folder.
@@ -124,7 +122,7 @@ func (w *Writer) end(ctx context.Context) {
 
 // follow archives what one watch delivers, until something fails.
 func (w *Writer) follow(ctx context.Context) error {
-	if w.behind {
+	if w.phase == advancing {
 		if err := w.advance(ctx); err != nil {
 			return w.giveUp(ctx, err)
 		}
@@ -141,36 +139,37 @@ func (w *Writer) follow(ctx context.Context) error {
 	if w.pending != nil {
 		tail = checksum(w.pending.tail)
 	}
-	if tail == "" || w.proven == from {
+	if tail == "" || w.phase == proven {
 		tail = ""
 		from++ // else it receives the last revision again, to compare
-		w.setSure(true)
+		w.become(streaming)
 	}
-	w.proven = -1
 	watch, err := w.Etcd.Watch(context.WithoutCancel(ctx), from)
 	if err != nil {
+		w.become(verifying)
 		return fmt.Errorf("watch the cluster: %w", err)
 	}
 	defer watch.Close()
 	s := &session{Writer: w, watch: watch, compare: tail}
 	err = s.run(ctx)
-	w.setSure(false)
+	w.become(verifying)
 	return w.giveUp(ctx, err)
 }
 
 // giveUp drops what another attempt cannot continue.
 func (w *Writer) giveUp(ctx context.Context, err error) error {
 	switch {
-	case errors.Is(err, ErrCompacted), errors.Is(err, errHole): // the pending events are good
-		w.broken = w.received()
-		w.behind = true
+	case errors.Is(err, ErrCompacted), errors.Is(err, errRevisionGap): // the pending events are good
+		w.gapAfter = w.received()
+		w.become(advancing)
 	case errors.Is(err, errSpool):
 		w.drop()
-		w.broken, w.behind = w.head.last, true
+		w.gapAfter = w.head.last
+		w.become(advancing)
 	case errors.Is(err, errOvertaken):
-		w.behind = true
-	case errors.Is(err, errOther): // what was received before is archived where it belongs
-		w.leave()
+		w.become(advancing)
+	case errors.Is(err, errDiverged): // what was received before is archived where it belongs
+		w.become(locating)
 	}
 	return err
 }
@@ -211,8 +210,9 @@ func (w *Writer) expect(revision int64, asked, told time.Time) {
 	w.began, w.asked, w.told = revision, asked, told
 }
 
-// toCompare is how long a watch may take to deliver the revision that it begins with.
-const toCompare = 5 * time.Second
+// toCompare is how long a watch may take to deliver the revision that it begins with. etcd reads all
+// later ones first (mvcc/watchable_store.go syncWatchers), and another attempt would start over.
+const toCompare = stalledAfter
 
 // session is one watch.
 type session struct {
@@ -250,7 +250,7 @@ func (s *session) run(ctx context.Context) error {
 			}
 			if s.compare != "" {
 				last := s.received()
-				return fmt.Errorf("%w: revision %d is missing", errOther, last)
+				return fmt.Errorf("%w: revision %d is missing", errDiverged, last)
 			}
 		}
 		if s.pending != nil && (!s.Clock.Now().Before(s.flushAt) || s.pending.size > largestEvents && s.retry.pause == 0) {
@@ -355,10 +355,10 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 		switch {
 		case s.compare != "" && revision == last:
 			if checksum(records) != s.compare {
-				return fmt.Errorf("%w: revision %d differs", errOther, revision)
+				return fmt.Errorf("%w: revision %d differs", errDiverged, revision)
 			}
 		case revision != last+1:
-			return fmt.Errorf("revision %d came after %d: %w", revision, last, errHole)
+			return fmt.Errorf("revision %d came after %d: %w", revision, last, errRevisionGap)
 		default:
 			mark, complete := s.markOf(revision, now)
 			if err := s.keep(records, mark); err != nil {
@@ -374,7 +374,7 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 		}
 		if s.compare != "" {
 			s.compare = ""
-			s.setSure(true)
+			s.become(streaming)
 		}
 		if revision == s.began {
 			if err := s.caughtUp(ctx); err != nil {
@@ -515,11 +515,12 @@ func (w *Writer) advance(ctx context.Context) error {
 		end, err := w.others.read(ctx, w.Store, name)
 		switch {
 		case errors.Is(err, ErrNotFound):
-			w.behind, w.sent = false, nil
+			w.sent = nil
+			w.become(verifying)
 			return w.keepRest()
 		case errors.Is(err, ErrDamaged): // it cannot be repaired, because objects are never overwritten
 			w.drop()
-			return fmt.Errorf("%w: %w", errOther, err)
+			return fmt.Errorf("%w: %w", errDiverged, err)
 		case err != nil:
 			return fmt.Errorf("read %s: %w", name, err)
 		}
@@ -557,7 +558,7 @@ func (w *Writer) keepRest() error {
 			return w.keep(records, mark)
 		}
 		if sum := written[r.Revision]; sum != "" && sum != checksum(records) {
-			return fmt.Errorf("%w: revision %d differs", errOther, r.Revision)
+			return fmt.Errorf("%w: revision %d differs", errDiverged, r.Revision)
 		}
 		return nil
 	})

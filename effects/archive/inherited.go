@@ -27,7 +27,7 @@ func inherited(ctx context.Context, etcd Etcd, tx *bolt.Tx) error {
 			continue
 		}
 		if !hasRecord(tx, kv) {
-			return fmt.Errorf("%w: the key %q differs", errOther, kv.GetKey())
+			return fmt.Errorf("%w: the key %q differs", errDiverged, kv.GetKey())
 		}
 		same++
 	}

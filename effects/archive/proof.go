@@ -21,9 +21,9 @@ import (
 // folder, it compares what the folder says about its last revisions with the cluster.
 
 var (
-	// errOther means that the cluster was restored, or forced to be new, or is a different one with
+	// errDiverged means that the cluster was restored, or forced to be new, or is a different one with
 	// the same ID.
-	errOther = errors.New("the cluster has another history than the archive")
+	errDiverged = errors.New("the cluster has another history than the archive")
 	// errUnproven means that the cluster has compacted all that could be compared.
 	errUnproven = errors.New("the cluster has nothing left to compare the archive with")
 )
@@ -153,7 +153,7 @@ func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err err
 		events, err := watch.Next(ctx, toCompare)
 		switch {
 		case errors.Is(err, io.EOF): // the database of a stopped server lacks them
-			return same, fmt.Errorf("%w: revision %d is missing", errOther, list[0].revision)
+			return same, fmt.Errorf("%w: revision %d is missing", errDiverged, list[0].revision)
 		case err != nil:
 			return same, err
 		case len(events) == 0 && first && list[0].deletes: // see below
@@ -180,7 +180,7 @@ func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err err
 				same++
 			case first && want.deletes: // before 3.5.18, the deletions of a compacted revision are gone, and the watch may still begin there
 			case differs == nil:
-				differs = fmt.Errorf("%w: revision %d differs", errOther, want.revision)
+				differs = fmt.Errorf("%w: revision %d differs", errDiverged, want.revision)
 			}
 			first = false
 		}
@@ -229,7 +229,7 @@ func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int6
 		case proto.Equal(digest(kv), last[string(kv.GetKey())]):
 			same = max(same, kv.GetModRevision())
 		default:
-			err = fmt.Errorf("%w: the key %q differs", errOther, kv.GetKey())
+			err = fmt.Errorf("%w: the key %q differs", errDiverged, kv.GetKey())
 		}
 	}
 	return same, err
@@ -295,7 +295,7 @@ func (e *end) sameHash(ctx context.Context, store Store, etcd Etcd, until, large
 		case err != nil:
 			return false, fmt.Errorf("read the hash of revision %d: %w", want.Revision, err)
 		case got.Hash != want.Hash:
-			return false, fmt.Errorf("%w: the keys of revision %d differ", errOther, want.Revision)
+			return false, fmt.Errorf("%w: the keys of revision %d differ", errDiverged, want.Revision)
 		}
 		return true, nil
 	}
@@ -312,7 +312,7 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 	case state.Cluster != cluster:
 		return false, errors.New("the cluster was replaced just now")
 	case state.Revision < e.last && !state.Final:
-		return false, fmt.Errorf("%w: it is at revision %d, and the archive ends at %d", errOther, state.Revision, e.last)
+		return false, fmt.Errorf("%w: it is at revision %d, and the archive ends at %d", errDiverged, state.Revision, e.last)
 	}
 	until := min(state.Revision, max(e.last, 1))
 	events, err := e.sameEvents(ctx, etcd, state.Revision)
@@ -376,7 +376,7 @@ func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found,
 		case err == nil:
 			f.own = e
 			return f, nil
-		case !errors.Is(err, errOther) && !errors.Is(err, errUnproven) && !errors.Is(err, ErrDamaged):
+		case !errors.Is(err, errDiverged) && !errors.Is(err, errUnproven) && !errors.Is(err, ErrDamaged):
 			return f, err
 		}
 		if f.reason == nil {

@@ -43,7 +43,7 @@ func (t *trail) sameVersions(ctx context.Context, etcd keyReader, until int64) (
 		switch has, err := hasChange(ctx, etcd, last[name]); {
 		case has:
 			same++
-		case errors.Is(err, errOther):
+		case errors.Is(err, errDiverged):
 			differs = err
 		case err != nil && !errors.Is(err, ErrCompacted):
 			return same, fmt.Errorf("read the last keys: %w", err)
@@ -63,7 +63,7 @@ func hasChange(ctx context.Context, etcd keyReader, want *mvccpb.KeyValue) (bool
 		got, err = etcd.KeyAt(ctx, name, revision-1)
 		return got != nil, err
 	case got == nil || !proto.Equal(digest(got), want):
-		return false, fmt.Errorf("%w: the key %q differs at revision %d", errOther, name, revision)
+		return false, fmt.Errorf("%w: the key %q differs at revision %d", errDiverged, name, revision)
 	}
 	return true, nil
 }

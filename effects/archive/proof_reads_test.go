@@ -39,11 +39,11 @@ func TestTrail_ComparesWithoutExpensiveWatch(t *testing.T) {
 		err      error
 	}{
 		"far behind":                {put, versionsOnly{at: at{9: version("a")}}, 100_000, 1, nil},
-		"another value":             {put, versionsOnly{at: at{9: version("b")}}, 100_000, 0, errOther},
-		"no such key":               {put, versionsOnly{}, 100_000, 0, errOther},
+		"another value":             {put, versionsOnly{at: at{9: version("b")}}, 100_000, 0, errDiverged},
+		"no such key":               {put, versionsOnly{}, 100_000, 0, errDiverged},
 		"compacted":                 {put, versionsOnly{compacted: 10}, 100_000, 0, nil},
 		"a large deletion":          {deletes, versionsOnly{at: at{8: version("a")}}, 9, 1, nil},
-		"the key was not deleted":   {deletes, versionsOnly{at: at{9: version("a")}}, 9, 0, errOther},
+		"the key was not deleted":   {deletes, versionsOnly{at: at{9: version("a")}}, 9, 0, errDiverged},
 		"the key has never existed": {deletes, versionsOnly{}, 9, 0, nil},
 	} {
 		var archived trail

@@ -108,7 +108,7 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
-	if errors.Is(f.reason, errOther) {
+	if errors.Is(f.reason, errDiverged) {
 		if err := w.confirmHistory(ctx); err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func (w *Writer) checkFolder(ctx context.Context) error {
 		return nil
 	}
 	w.listed.moves = min(w.listed.moves+1, 10)
-	return fmt.Errorf("%w: another writer has begun a later folder than %s", errOther, w.folder)
+	return fmt.Errorf("%w: another writer has begun a later folder than %s", errDiverged, w.folder)
 }
 
 // enter continues the archive in a folder.
@@ -170,29 +170,13 @@ func (w *Writer) enter(ctx context.Context, cluster uint64, e *end) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.folder != e.folder {
-		w.broken = 0
+		w.gapAfter = 0
 		w.facts = Facts{Folder: e.folder, Gaps: w.facts.Gaps}
 		w.gone = deletion{}
 	}
-	w.cluster, w.folder, w.head, w.behind, w.others = cluster, e.folder, e.head, false, nil
-	w.newest, w.proven, w.sure = newest, e.last, true
+	w.phase, w.cluster, w.folder, w.head, w.newest = proven, cluster, e.folder, e.head, newest
 	w.level, w.ahead = time.Time{}, State{}
 	return nil
-}
-
-// leave makes the writer look for the folder of the cluster again.
-func (w *Writer) leave() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.cluster, w.others, w.behind, w.sure = 0, nil, false, false
-}
-
-// setSure says whether the cluster is known to have the history of the folder. After a watch has
-// ended, it may have been replaced.
-func (w *Writer) setSure(sure bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.sure = sure
 }
 
 // publish updates the facts after the end of the archive has moved.

@@ -36,7 +36,7 @@ func (w *Writer) Snapshots(ctx context.Context) {
 func (w *Writer) begins() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return (w.facts.Since == 0 || !w.sure) && w.problems[ofEvents] == nil
+	return (w.facts.Since == 0 || !w.phase.permitsSnapshot()) && w.problems[ofEvents] == nil
 }
 
 // check looks at the cluster, and takes a snapshot if one is due. It reports whether it has tried to.
@@ -77,7 +77,7 @@ func (w *Writer) due(state State) (why, dir string) {
 	now, newest, kept := w.Clock.Now(), w.newest.Snapshot, w.newest.kept
 	age, keptAge := now.Sub(newest.Time), now.Sub(kept.Time)
 	switch {
-	case w.facts.Since == 0 || state.Cluster != w.cluster || !w.sure:
+	case w.facts.Since == 0 || state.Cluster != w.cluster || !w.phase.permitsSnapshot():
 		return "", "" // it is not known yet where the events continue
 	case state.Final && state.Revision > kept.Revision && (kept.Name == "" || kept.Revision+1 < w.facts.Since):
 		return "the events cannot be restored without one", keptDir // the members with later ones may never finish
@@ -163,7 +163,7 @@ func (w *Writer) learn(ctx context.Context) error {
 func (w *Writer) awaitSure(ctx context.Context, folder string) error {
 	for ctx.Err() == nil {
 		w.mu.Lock()
-		sure, now := w.sure, w.facts.Folder
+		sure, now := w.phase.permitsSnapshot(), w.facts.Folder
 		w.mu.Unlock()
 		if now != folder {
 			return fmt.Errorf("the archive continues in the folder %s", now)

@@ -788,3 +788,62 @@ func TestNoteEarlier_NotesWhatOtherClustersLeft(t *testing.T) {
 		}
 	})
 }
+
+// overloaded begins to deliver 20 s after a watch was opened.
+type overloaded struct{ *fakeEtcd }
+
+func (e overloaded) Watch(_ context.Context, revision int64) (Watch, error) {
+	return lateWatch{&fakeWatch{e.fakeEtcd, revision}, time.Now().Add(20 * time.Second)}, nil
+}
+
+type lateWatch struct {
+	*fakeWatch
+	from time.Time
+}
+
+func (w lateWatch) Next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event, error) {
+	late := max(0, time.Until(w.from))
+	if time.Sleep(min(wait, late)); late >= wait {
+		return nil, nil
+	}
+	return w.fakeWatch.Next(ctx, wait-late)
+}
+
+func TestWriter_ResumesOnOverloadedServer(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		_, stop := b.run()
+		b.write(10, time.Second)
+		stop()
+		b.write(10, 0)
+		w, stop := b.run(func(c *Config) { c.Etcd = overloaded{b.etcd} })
+		defer stop()
+		time.Sleep(time.Minute)
+		if f := w.Facts(); f.Revision != b.etcd.revision() || f.Gaps != 0 {
+			b.Errorf("at revision %d of %d after a minute, with %d gaps: %v", f.Revision, b.etcd.revision(), f.Gaps, f.Err)
+		}
+	})
+}
+
+// Another cluster has the ID, and so many revisions that no watch would compare one.
+func TestWriter_RecordsNoGapForAnotherHistory(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		w, stop := b.run(func(c *Config) { c.MaxBehind = 5 })
+		defer stop()
+		b.write(10, time.Second)
+		time.Sleep(time.Minute)
+		folder := w.Facts().Folder
+		b.etcd.stop(true)
+		time.Sleep(time.Minute)
+		b.etcd.mu.Lock()
+		b.etcd.history = nil
+		b.etcd.mu.Unlock()
+		for range 30 {
+			b.etcd.put("other", "k")
+		}
+		b.etcd.stop(false)
+		time.Sleep(time.Minute)
+		if f := w.Facts(); f.Folder == folder || f.Revision != b.etcd.revision() {
+			b.Errorf("it has continued in %s, up to revision %d", f.Folder, f.Revision)
+		}
+	})
+}
