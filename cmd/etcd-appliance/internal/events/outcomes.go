@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ type outcomes struct {
 	members  []states.ClaimMember // of the last cluster that is known to have formed
 	founding string               // why this daemon tries to start a cluster, until it does
 	restored string               // the token of the last restore whose result was recorded
+	outage   time.Time            // when this daemon first found that no member serves; zero while one does
 	unserved bool                 // clients could not write, and no event has said that they can again
 }
 
@@ -32,7 +34,13 @@ func (r *Recorder) noteOutcomes(f *states.Observation, d *states.Decision) {
 		r.add(f, Event{Kind: Cluster, What: "starts a new cluster", Why: r.founding})
 		r.founding = ""
 	}
+	if r.outage = cmp.Or(r.outage, f.Service.Unserved); f.Served() == states.Yes {
+		r.outage = time.Time{}
+	}
 	if f.Archive.Restored != 0 && f.Disk.Restored && f.Disk.Token != r.restored {
+		if !r.unserved && !r.outage.IsZero() { // after a total loss no member is left to tell it
+			r.add(f, Event{Time: r.outage, Kind: Cluster, What: "clients cannot write: no member serves, since this time or earlier"})
+		}
 		r.restored, r.unserved = f.Disk.Token, true
 		r.noteRestore(f)
 	}

@@ -2,6 +2,7 @@ package events
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,5 +76,16 @@ func TestRecorder_TellsOutcomeOfLoss(t *testing.T) {
 `
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestRecorder_TellsWhenTotalLossWasFound(t *testing.T) {
+	r := Recorder{started: true}
+	f := states.Observation{Now: time.Unix(100, 0), Service: states.Service{Unserved: time.Unix(90, 0)}}
+	d := states.Decision{From: states.Bootstrapping, To: states.Bootstrapping}
+	r.Turned(&f, &d)
+	f.Service, f.Disk, f.Archive = states.Service{}, states.Disk{Restored: true, Token: "t-auto"}, states.Archive{Restored: 42}
+	if first := r.Turned(&f, &d)[0]; first.Time.Unix() != 90 || !strings.HasPrefix(first.What, "clients cannot write") {
+		t.Errorf("the first event is %+v", first)
 	}
 }

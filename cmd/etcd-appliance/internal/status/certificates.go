@@ -85,11 +85,13 @@ func (v *Survey) expiring(now time.Time) (lines []string) {
 	return lines
 }
 
-// judgeCertificates reports certificates that have expired, because new connections with them fail.
+// judgeCertificates reports certificates that have expired or soon will, because new connections with them fail.
 func judgeCertificates(s *Status, bad func(string, ...any)) {
 	for _, c := range s.Certificates {
 		if c.Left(s.At) <= 0 {
 			bad("%s has an expired certificate: %s in %s", s.Instance, c.Subject, c.File)
+		} else if grade(s.At, c) != Good {
+			bad("%s has a certificate that expires soon: %s in %s", s.Instance, c.Subject, c.File)
 		}
 	}
 }

@@ -2,9 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
-
-	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // Migration is the state of an instance that has the setting --join.
@@ -26,12 +23,6 @@ func (b *Board) migration() *Migration {
 		m.Unreachable = *unreachable
 	}
 	return m
-}
-
-// hasMigrated reports whether --join has done its work, and now only prevents an automatic restore.
-func (b *Board) hasMigrated(s *Snapshot) bool {
-	members := s.Facts.Cluster.Members
-	return len(b.Rules.Existing) > 0 && len(members) > 0 && !slices.ContainsFunc(members, func(m states.Member) bool { return !m.Ours() })
 }
 
 // migrating returns how many external members a group with --join still has.

@@ -26,7 +26,7 @@ func Remote(sent []Status, runs func(instance string) bool, now time.Time) *Surv
 	if len(current) == 0 {
 		return outdated(sent, runs, now)
 	}
-	here := slices.MaxFunc(current, func(a, b *Status) int { return cmp.Compare(a.insight(), b.insight()) })
+	here := slices.MaxFunc(current, func(a, b *Status) int { return cmp.Compare(a.knowledge(), b.knowledge()) })
 	v := &Survey{Here: *here, Others: []Agent{}, Problems: []string{}, Remote: true, lastArchive: furthestArchived(sent)}
 	for _, s := range current {
 		if s != here {
@@ -41,8 +41,8 @@ func Remote(sent []Status, runs func(instance string) bool, now time.Time) *Surv
 	return v
 }
 
-// insight ranks what a daemon can know: a member knows more than an instance that waits to join.
-func (s *Status) insight() int {
+// knowledge ranks what a daemon can know: a member knows more than an instance that waits to join.
+func (s *Status) knowledge() int {
 	return countTrue(s.Ready && s.Member.Role == Leader, s.Ready, s.Member.Data.Is == states.DiskMember, len(s.Members.List) > 0)
 }
 

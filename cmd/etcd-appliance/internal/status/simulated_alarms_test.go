@@ -4,8 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/agent"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // plannedChanges are the scenarios in which no alarm may fire.
@@ -17,6 +20,14 @@ type pager struct {
 	fired    map[string]bool
 	refusing time.Duration // for how long clients have been unable to write
 	degraded time.Duration // for how long a voter has been missing, while every daemon ran
+
+	objects    int           // in the archive
+	acked      int64         // the revision when it last got one
+	unarchived time.Duration // for how long it has lacked a later one
+
+	leader   *agent.Agent
+	unjoined time.Duration // for how long that leader's group has had an instance that is no member
+	voters   []uint64
 }
 
 func (p *pager) send(now time.Duration, v Vitals) {
@@ -67,10 +78,49 @@ func (p *pager) look(w *world.World) {
 	if p.degraded += lookEvery; healthy >= w.Desired() || slices.ContainsFunc(w.Running(), isSilent) {
 		p.degraded = 0
 	}
+	p.lookAtArchive(w)
+	p.lookAtLaunches(w)
 	switch {
+	case p.unarchived > 10*time.Minute && !firing["archive-stale"]:
+		w.Fail("alarms", "nothing was archived for %s, and archive-stale does not fire", p.unarchived)
+	case p.unjoined > 23*time.Minute && len(firing) == 0:
+		w.Fail("alarms", "no launch has succeeded for %s, and no alarm fires", p.unjoined)
 	case p.refusing > 6*time.Minute && !firing["no-quorum"]:
 		w.Fail("alarms", "clients have been unable to write for %s, and no-quorum does not fire", p.refusing)
 	case p.degraded > 17*time.Minute && len(firing) == 0:
 		w.Fail("alarms", "a voter has been missing for %s, and no alarm fires", p.degraded)
 	}
+}
+
+func (p *pager) lookAtArchive(w *world.World) {
+	acked := w.Served().AckedRevision()
+	if stored := len(w.History.Archived); stored != p.objects {
+		p.objects, p.acked, p.unarchived = stored, acked, 0
+	}
+	if p.unarchived += lookEvery; w.Plan.Archive == 0 || w.Plan.Old || acked <= p.acked {
+		p.unarchived = 0
+	}
+}
+
+func (p *pager) lookAtLaunches(w *world.World) {
+	var leader *agent.Agent
+	for _, n := range w.Running() {
+		if a := n.Daemon.Agent; a != nil && !n.Daemon.Paused && a.State() == states.LeadingHousekeeping {
+			leader = a
+		}
+	}
+	members, voters := w.Served().Members(), []uint64{}
+	for _, m := range members {
+		if !m.Learner {
+			voters = append(voters, m.ID)
+		}
+	}
+	waits := slices.ContainsFunc(w.Instances(), func(in awsfake.Instance) bool {
+		isMember := slices.ContainsFunc(members, func(m states.Member) bool { return m.Address == in.PrivateIP })
+		return in.State == awsfake.Running && !isMember && (in.Lifecycle == "InService" || in.Lifecycle == "Pending:Wait")
+	})
+	if p.unjoined += lookEvery; !waits || leader == nil || leader != p.leader || !slices.Equal(voters, p.voters) {
+		p.unjoined = 0
+	}
+	p.leader, p.voters = leader, voters
 }

@@ -90,7 +90,7 @@ func watchVerdicts(t *testing.T, p plan.Plan) (titles, fired map[string]bool) {
 		switch {
 		case agent == nil || n.Daemon.Paused: // status gets no response
 		case agent.Turned == nil:
-			s := &screen{board: NewBoard("", states.Config{})}
+			s := &screen{board: NewBoard("", n.Daemon.Rules)}
 			s.board.Now = func() time.Time { return s.facts.Now }
 			screens[n], agent.Turned = s, func(o *states.Observation, d *states.Decision) { s.facts, s.decision = o, d }
 		case s.facts != nil:
@@ -124,6 +124,7 @@ func watchVerdicts(t *testing.T, p plan.Plan) (titles, fired map[string]bool) {
 
 func TestSimulated_VerdictsOfScenarios(t *testing.T) {
 	shows := map[string]string{"partition": "Cluster unreachable", "recover": "Quorum lost"}
+	fires := map[string]string{"archive_stalls": "archive-stale", "launches_fail": "standing-report", "recover": "no-quorum"}
 	all, err := scenario.All()
 	if err != nil {
 		t.Fatal(err)
@@ -137,6 +138,9 @@ func TestSimulated_VerdictsOfScenarios(t *testing.T) {
 			titles, fired := watchVerdicts(t, s.Plan)
 			if want := shows[s.Name]; want != "" && !titles[want] {
 				t.Errorf("no %q among %v", want, titles)
+			}
+			if want := fires[s.Name]; want != "" && !fired[want] {
+				t.Errorf("%s has not fired, only %v", want, fired)
 			}
 			if slices.Contains(plannedChanges, s.Name) && len(fired) > 0 {
 				t.Errorf("alarms have fired: %v", fired)

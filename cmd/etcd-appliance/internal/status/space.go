@@ -112,8 +112,13 @@ func mark(low, full bool) string {
 
 // judgeSpace reports a disk with so little space that etcd can exit at any moment.
 func judgeSpace(s *Status, bad func(string, ...any)) {
-	if d := s.Disk; d != nil && d.full() {
+	const plenty = 16 << 30 // for a snapshot and a kept copy of the largest database that etcd recommends
+	switch d := s.Disk; {
+	case d == nil:
+	case d.full():
 		bad("the disk of %s is full: %s; enlarge it or free space", s.Instance, d)
+	case d.free() < diskRunsLow && d.Free < plenty:
+		bad("the disk of %s is nearly full: %s; enlarge it or free space", s.Instance, d)
 	}
 }
 

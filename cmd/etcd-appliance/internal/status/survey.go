@@ -66,14 +66,20 @@ func (s *Surveyor) Survey(ctx context.Context, address string) (*Survey, error) 
 	return s.around(ctx, here, port), nil
 }
 
+// surveyOf returns what one daemon knows.
+func surveyOf(here Status) *Survey {
+	v := &Survey{Here: here, Others: []Agent{}, Problems: []string{}}
+	v.merge()
+	v.judge()
+	return v
+}
+
 // around completes the status of the local daemon with the answers of the others. A nil Surveyor sends no requests.
 func (s *Surveyor) around(ctx context.Context, here Status, port string) *Survey {
-	v := &Survey{Here: here, Others: []Agent{}, Problems: []string{}}
 	if s == nil {
-		v.merge()
-		v.judge()
-		return v
+		return surveyOf(here)
 	}
+	v := &Survey{Here: here, Problems: []string{}}
 	bounded, cancel := context.WithTimeout(ctx, s.Limit)
 	defer cancel()
 	v.Others = s.askOthers(bounded, &here, port)
@@ -232,7 +238,7 @@ func (v *Survey) judge() {
 		v.bad("an upgrade is halted: %s", h.Why)
 	}
 	if d := v.dns(); d.Drift.Is == states.Yes {
-		v.bad("DNS is out of date: record sets to update: %d", len(d.Wrong))
+		v.badMembers(false, "DNS is out of date: record sets to update: %d", len(d.Wrong))
 	}
 	for _, instance := range v.silent {
 		if report := states.Silence(instance); !slices.ContainsFunc(v.found, func(p problem) bool { return p.Text == report.Text }) {
@@ -242,7 +248,7 @@ func (v *Survey) judge() {
 	// Whatever the verdict warns of is a problem, so that the exit code agrees with it.
 	v.Verdict = v.verdict()
 	if isWarning := v.Verdict.Grade == Warn || v.Verdict.Grade == Bad; len(v.found) == 0 && (isWarning || v.clients().isDisturbed()) {
-		v.add(problem{Report: states.Report{Text: v.Verdict.Cause}, listed: true})
+		v.badMembers(true, "%s", v.Verdict.Cause)
 	}
 	v.Verdict.Remedy = v.remedyOf(v.Verdict.names)
 	v.Healthy = len(v.found) == 0
@@ -260,9 +266,13 @@ func (v *Survey) bad(format string, args ...any) {
 	v.add(problem{Report: states.Report{Text: fmt.Sprintf(format, args...)}})
 }
 
+func (v *Survey) badMembers(listed bool, format string, args ...any) {
+	v.add(problem{Report: states.Report{Text: fmt.Sprintf(format, args...)}, listed: listed, ofMembers: true})
+}
+
 func (v *Survey) notReady(s *Status) {
-	text := s.Instance + " is not ready: " + s.NotReady
-	v.add(problem{Report: states.Report{Text: text}, listed: s.Member.Data.Is == states.DiskEmpty}) // the table shows that it is new
+	isNew := s.Member.Data.Is == states.DiskEmpty // the table shows that
+	v.badMembers(isNew, "%s is not ready: %s", s.Instance, s.NotReady)
 }
 
 func (v *Survey) judgeMembers() {
@@ -271,16 +281,13 @@ func (v *Survey) judgeMembers() {
 	for i := range v.Members {
 		m := &v.Members[i]
 		name := cmp.Or(m.Instance, m.ID)
-		listed := func(format, name string) {
-			v.add(problem{Report: states.Report{Text: fmt.Sprintf(format, name)}, listed: true})
-		}
 		switch {
 		case m.Role == Unstarted:
-			listed("member %s has not started", cmp.Or(m.Instance, m.Address, m.ID))
+			v.badMembers(true, "member %s has not started", cmp.Or(m.Instance, m.Address, m.ID))
 		case m.Ended:
-			listed("the instance of member %s is terminated", name)
+			v.badMembers(true, "the instance of member %s is terminated", name)
 		case m.Health.Is == states.No && !m.Here:
-			listed("member %s is not healthy", name)
+			v.badMembers(true, "member %s is not healthy", name)
 		}
 		if m.Role != Learner && m.Role != Unstarted && (!m.External || v.Here.Migration == nil) {
 			voters++
@@ -297,13 +304,13 @@ func (v *Survey) judgeMembers() {
 			continue
 		}
 		if !states.IsInstanceID(name) {
-			v.bad("%s is a member outside the group, which wants %d instances: remove it with etcdctl member remove once no client uses it", name, g.Desired)
+			v.badMembers(false, "%s is a member outside the group, which wants %d instances: remove it with etcdctl member remove once no client uses it", name, g.Desired)
 			continue
 		}
-		v.bad("%s is a member, but not in service in the group, which wants %d instances: return it to the group, or terminate it while the others are healthy", name, g.Desired)
+		v.badMembers(false, "%s is a member, but not in service in the group, which wants %d instances: return it to the group, or terminate it while the others are healthy", name, g.Desired)
 	}
 	if len(outside) == 0 {
-		v.bad("the cluster has %d voters, and the group wants %d instances", voters, g.Desired)
+		v.badMembers(false, "the cluster has %d voters, and the group wants %d instances", voters, g.Desired)
 	}
 }
 
@@ -338,7 +345,7 @@ func (v *Survey) group() (g *Group, current bool) {
 func (v *Survey) judgeAlarms() {
 	a := v.alarm()
 	if a.kind != "" && !slices.ContainsFunc(v.Problems, func(p string) bool { return strings.Contains(p, a.kind) }) {
-		v.add(problem{Report: states.Report{Text: alarmed(a.kind) + ": " + a.remedy}, listed: true})
+		v.badMembers(true, "%s: %s", alarmed(a.kind), a.remedy)
 	}
 }
 

@@ -220,7 +220,7 @@ func TestSurvey_FailsWithoutADaemon(t *testing.T) {
 
 func TestScreen_MatchesGoldenFiles(t *testing.T) {
 	well := &Survey{Here: board().Status(board().Latest()), Others: []Agent{{Instance: "i-b", Address: "10.0.0.2", Error: "refused"}}}
-	well.Here.Reports = nil
+	well.Here.Reports, well.Here.Certificates = nil, papers()[:2]
 	well.merge()
 	well.judge()
 	ill := following()

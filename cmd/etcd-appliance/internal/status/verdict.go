@@ -49,6 +49,8 @@ type problem struct {
 	Instance string // whose daemon reports it; empty if the survey has found it
 	states.Report
 	listed bool // the table of members shows it too
+	// ofMembers says that a roll has it most of the time, and that only the leader's daemon can judge it alone.
+	ofMembers bool
 }
 
 func (p *problem) String() string {

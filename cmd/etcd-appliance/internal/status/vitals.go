@@ -28,17 +28,19 @@ type Vitals struct {
 	ArchiveAge *float64 `json:",omitempty"` // seconds; only from the daemon that writes the archive
 }
 
-// Vitals returns the metrics of a snapshot.
+// Vitals returns the metrics of a snapshot. They follow from the judgement that status shows, as far
+// as this daemon can make it alone.
 func (b *Board) Vitals(s *Snapshot) Vitals {
 	now, f := b.Now(), &s.Facts
 	alive, _ := s.Alive(now)
-	disk := s.disk()
-	expires := slices.ContainsFunc(b.certified(), func(c Certificate) bool { return grade(now, c) != Good })
+	own := surveyOf(b.Status(s))
+	judgesMembers := s.Decision.To == states.LeadingHousekeeping && now.Sub(s.grown) >= replaceTime
+	problems := slices.DeleteFunc(own.found, func(p problem) bool { return p.ofMembers && !judgesMembers && alive })
 	restored := slices.ContainsFunc(s.Events, func(e events.Event) bool { return e.Kind == events.Restore && now.Sub(e.Time) < restoreNews })
 	v := Vitals{
 		// The repair of a full database disarms the alarm again and again, for moments.
-		Serving:  countTrue(s.takesWrites(now) && now.Sub(s.alarmed) >= lastingAfter),
-		Problems: len(s.Decision.Reports) + countTrue(!alive, expires, disk != nil && disk.Mark() != "", s.lacksVoters() && now.Sub(s.grown) >= replaceTime, b.hasMigrated(s)),
+		Serving:  countTrue(own.Verdict.Grade != Bad && s.takesWrites(now) && now.Sub(s.alarmed) >= lastingAfter),
+		Problems: len(problems),
 		Restored: countTrue(restored),
 	}
 	if f.Archive.Running && !f.Archive.Complete.IsZero() {
@@ -53,12 +55,6 @@ func countTrue(conditions ...bool) int {
 
 func (s *Snapshot) takesWrites(now time.Time) bool {
 	return s.TakesClients(now) && s.Facts.Local().Alarm == ""
-}
-
-// lacksVoters reports whether the leader has fewer healthy voters than the group wants. No report
-// covers an instance that AWS cannot launch.
-func (s *Snapshot) lacksVoters() bool {
-	return s.Decision.To == states.LeadingHousekeeping && s.healthyVoters() < s.Facts.Group.Desired
 }
 
 // hasGrown reports whether the cluster has a new voter.
@@ -103,7 +99,7 @@ func (b *Board) IsComplete(s *Snapshot) bool {
 		return false
 	}
 	f := &s.Facts
-	whole := f.Group.Known == states.Yes && !s.lacksVoters() && f.Group.Hook.Holds != states.Launching
+	whole := f.Group.Known == states.Yes && s.healthyVoters() >= f.Group.Desired && f.Group.Hook.Holds != states.Launching
 	published := !f.DNS.Configured || b.dns(s).Drift.Is == states.No
 	archived := !f.Archive.Configured || !f.Archive.Complete.IsZero() && f.Archive.Error == ""
 	return whole && published && archived

@@ -18,9 +18,9 @@ func TestVitals_AndSignalOfTheStack(t *testing.T) {
 		"no snapshot yet":  {func(o *states.Observation) { o.Archive.Complete = time.Time{} }, "1 0 false false"},
 		"no archive":       {func(o *states.Observation) { o.Archive = states.Archive{} }, "1 0 false true"},
 		"a launch fails":   {func(o *states.Observation) { o.Group.Desired = 5 }, "1 1 true false"},
-		"database is full": {func(o *states.Observation) { o.Cluster.Local.Alarm = "NOSPACE" }, "0 0 true false"},
+		"database is full": {func(o *states.Observation) { o.Cluster.Local.Alarm = "NOSPACE" }, "0 1 true false"},
 		"disk runs low":    {func(o *states.Observation) { o.Disk.Free = 1 << 30 }, "1 1 true true"},
-		"no leader":        {func(o *states.Observation) { o.Cluster.Local.Leader = 0 }, "0 0 true false"},
+		"no leader":        {func(o *states.Observation) { o.Cluster.Local.Leader = 0 }, "0 1 true false"},
 		"not in DNS":       {func(o *states.Observation) { o.DNS.Configured = true }, "1 0 true false"},
 	} {
 		b, o := newBoard(), leading()
@@ -30,6 +30,9 @@ func TestVitals_AndSignalOfTheStack(t *testing.T) {
 		v := b.Vitals(b.Latest())
 		if got := fmt.Sprint(v.Serving, v.Problems, v.ArchiveAge != nil, b.IsComplete(b.Latest())); got != tt.want {
 			t.Errorf("%s: %s, want %s", name, got, tt.want)
+		}
+		if shown := surveyOf(b.Status(b.Latest())); shown.Healthy != (v.Problems == 0) {
+			t.Errorf("%s: status shows %q, and the metric %d problems", name, shown.Verdict.Title, v.Problems)
 		}
 	}
 }
@@ -87,9 +90,9 @@ func TestVitals_IgnoreMomentsAndRolls(t *testing.T) {
 		after   time.Duration
 		alarm   string
 		members int
-		want    string // Serving, Problems
+		want    string // Serving, and whether there are Problems
 	}{
-		{0, "NOSPACE", 3, "0 0"},
+		{0, "NOSPACE", 3, "0 1"},
 		{time.Second, "", 3, "0 0"}, // it is disarmed until the next write
 		{time.Minute, "", 2, "1 1"},
 		{time.Minute, "", 3, "1 0"},
@@ -98,7 +101,7 @@ func TestVitals_IgnoreMomentsAndRolls(t *testing.T) {
 	} {
 		o.Now, o.Cluster.Local.Alarm, o.Cluster.Members = o.Now.Add(step.after), step.alarm, leading().Cluster.Members[:step.members]
 		b.turn(o, keepsHouse)
-		if v := b.Vitals(b.Latest()); fmt.Sprint(v.Serving, v.Problems) != step.want {
+		if v := b.Vitals(b.Latest()); fmt.Sprint(v.Serving, min(1, v.Problems)) != step.want {
 			t.Errorf("%+v: %+v", step, v)
 		}
 	}
