@@ -42,6 +42,7 @@ type benchPart struct {
 // benchParts are measured in each round, in the order of the table.
 var benchParts = []benchPart{
 	{"cluster", (*bench).measureCluster},
+	{"loss", (*bench).measureLosses},
 	{"upgrade", (*bench).measureUpgrade},
 	{"archive", (*bench).measureArchive},
 	{"watcher", (*bench).measureWatcher},
@@ -61,7 +62,7 @@ var namedParts = slices.Concat(benchParts, []benchPart{
 // newBenchCommand measures what the daemon adds to what etcd itself needs.
 func newBenchCommand() *cobra.Command {
 	b := &bench{}
-	c := cloudFlags{size: benchSize, noTLS: true} // like the baseline, which has no certificates
+	c := cloudFlags{size: benchSize}
 	var only, page string
 	cmd := &cobra.Command{
 		Use:   "bench",
@@ -100,6 +101,7 @@ result is more than a fifth worse than a figure in the manual.`,
 			if b.rig, err = c.rigOptions(cmd); err != nil {
 				return err
 			}
+			b.rig = c.stack(b.rig)
 			b.before, _ = c.before(b.rig.EtcdDir)
 			// Keep the binary open, because a build can replace the file.
 			daemon, err := os.Open(b.rig.Daemon)
@@ -117,15 +119,13 @@ result is more than a fifth worse than a figure in the manual.`,
 			} else {
 				_, err = fmt.Fprint(cmd.OutOrStdout(), text)
 			}
-			if b.gib > 0 { // the documented figures are for a small database
-				return err
-			}
-			return errors.Join(err, b.table.missed())
+			return errors.Join(err, b.table.missed(b.gib))
 		},
 	}
 	flags := cmd.Flags()
 	c.add(flags)
-	config.AddSetting(flags, "rounds", &b.rounds, "5", config.ParseCount).Usage = "number of measurements of each figure"
+	c.addStack(flags)
+	config.AddSetting(flags, "rounds", &b.rounds, "3", config.ParseCount).Usage = "number of measurements of each figure"
 	config.AddSetting(flags, "only", &only, "", config.Optional(parseBenchPart)).Usage = "measure only this part: " + benchPartNames()
 	flags.Float64Var(&b.gib, "gib", 0, "load test: GiB of data in each cluster, up to 6; needs 10 times as much disk")
 	config.AddSetting(flags, "rest", &b.rest, "60s", config.ParseDuration).Usage = "how long to measure an idle daemon"

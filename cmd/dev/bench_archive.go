@@ -11,14 +11,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 )
 
 // measureArchive compares a cluster that has an archive with one that has none, and restores the
 // first one from it.
 func (b *bench) measureArchive(ctx context.Context) error {
-	archived := b.rig
-	archived.Archive = true
-	return b.pair(ctx, archived, b.rig, false, func(ctx context.Context, measured, baseline *benchCluster) error {
+	return b.pair(ctx, b.rig, b.unarchived(), false, func(ctx context.Context, measured, baseline *benchCluster) error {
 		if err := b.compareWrites(ctx, measured, baseline, ", with an archive"); err != nil {
 			return err
 		}
@@ -37,6 +36,12 @@ func (b *bench) measureArchive(ctx context.Context) error {
 	})
 }
 
+func (b *bench) unarchived() rig.Options {
+	o := b.rig
+	o.Archive = false
+	return o
+}
+
 // measureRestore terminates all instances at once.
 func (b *bench) measureRestore(ctx context.Context, c *benchCluster) error {
 	gib := max(b.gib, 0.5)
@@ -53,10 +58,8 @@ func (b *bench) measureRestore(ctx context.Context, c *benchCluster) error {
 		return err
 	}
 	begun := time.Now()
-	for _, i := range all {
-		if err := c.Terminate(ctx, i.ID); err != nil {
-			return err
-		}
+	if err := c.Destroy(ctx, all[0].ID, all[1].ID, all[2].ID); err != nil {
+		return err
 	}
 	err = c.until(ctx, func(v *clusterview.View) error {
 		if slices.Contains(v.ClusterIDs(), all[0].Etcd.ClusterID) {
@@ -74,12 +77,12 @@ func (b *bench) measureRestore(ctx context.Context, c *benchCluster) error {
 // measureWatcher compares two clusters without an archive, of which one has a client that watches all
 // keys, as an archive does.
 func (b *bench) measureWatcher(ctx context.Context) error {
-	return b.pair(ctx, b.rig, b.rig, false, func(ctx context.Context, measured, baseline *benchCluster) error {
+	return b.pair(ctx, b.unarchived(), b.unarchived(), false, func(ctx context.Context, measured, baseline *benchCluster) error {
 		all, err := measured.settled(ctx)
 		if err != nil {
 			return err
 		}
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{all[benchSize-1].Etcd.URL}, Logger: zap.NewNop()})
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{all[benchSize-1].Etcd.URL}, TLS: measured.Options().TLS, Logger: zap.NewNop()})
 		if err != nil {
 			return err
 		}

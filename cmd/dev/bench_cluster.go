@@ -18,7 +18,7 @@ import (
 
 const calmDown = 30 * time.Second // until a cluster in which something happened is at rest
 
-// measureCluster measures writes, replacements, and the leader's daemon at rest.
+// measureCluster measures writes, and the leader's daemon at rest.
 func (b *bench) measureCluster(ctx context.Context) error {
 	return b.pair(ctx, b.rig, b.rig, true, func(ctx context.Context, measured, baseline *benchCluster) error {
 		if err := b.compareWrites(ctx, measured, baseline, ""); err != nil {
@@ -26,28 +26,6 @@ func (b *bench) measureCluster(ctx context.Context) error {
 		}
 		b.add(measured, "a new cluster of 3", "s", measured.formed.Seconds())
 		b.add(baseline, "a new cluster of 3", "s", baseline.formed.Seconds())
-		for _, lost := range []struct {
-			name string
-			at   int
-		}{{"replacement of a follower", 0}, {"replacement of the leader", benchSize - 1}} {
-			took, gap, err := measured.interrupt(ctx, func(all []clusterview.Instance) error {
-				return measured.Terminate(ctx, all[lost.at].ID)
-			}, healthy)
-			if err != nil {
-				return fmt.Errorf("%s: %w", lost.name, err)
-			}
-			b.add(measured, lost.name, "s", took.Seconds())
-			b.add(measured, lost.name+": longest write gap", "s", gap.Seconds())
-			_, gap, err = baseline.interrupt(ctx, func(all []clusterview.Instance) error {
-				// Nothing would replace the instance, and for the clients this is the same.
-				_, err := baseline.KillEtcd(ctx, all[lost.at].ID)
-				return err
-			}, healthy)
-			if err != nil {
-				return err
-			}
-			b.add(baseline, lost.name+": longest write gap", "s", gap.Seconds())
-		}
 		return b.measureRest(ctx, measured)
 	})
 }
@@ -104,6 +82,7 @@ func (c *benchCluster) interrupt(
 		return 0, 0, err
 	}
 	err = c.until(ctx, check)
+	c.changed = time.Now()
 	return time.Since(begun), w.Lap().Lap, err
 }
 
@@ -191,7 +170,7 @@ func (b *bench) upgrade(ctx context.Context, c *benchCluster, all []clusterview.
 			continue
 		}
 		if n == benchSize-1 {
-			if err := moveLeader(ctx, i, all[0]); err != nil {
+			if err := c.moveLeader(ctx, i, all[0]); err != nil {
 				return err
 			}
 		}
@@ -205,8 +184,8 @@ func (b *bench) upgrade(ctx context.Context, c *benchCluster, all []clusterview.
 	return nil
 }
 
-func moveLeader(ctx context.Context, from, to clusterview.Instance) error {
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{from.Etcd.URL}, Logger: zap.NewNop()})
+func (c *benchCluster) moveLeader(ctx context.Context, from, to clusterview.Instance) error {
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{from.Etcd.URL}, TLS: c.Options().TLS, Logger: zap.NewNop()})
 	if err != nil {
 		return err
 	}

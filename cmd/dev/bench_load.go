@@ -34,7 +34,7 @@ func (b *bench) loadCases(ctx context.Context, c *benchCluster) []loadCase {
 			return err
 		}
 	}
-	replace := func(all []clusterview.Instance) error { return c.Terminate(ctx, all[0].ID) }
+	replace := func(all []clusterview.Instance) error { return c.Destroy(ctx, all[0].ID) }
 	return slices.DeleteFunc([]loadCase{
 		{"kill -9 of a follower", 1, kill(0)},
 		{"kill -9 of the leader", 1, kill(benchSize - 1)},
@@ -58,7 +58,7 @@ func (b *bench) loadCases(ctx context.Context, c *benchCluster) []loadCase {
 
 // measureLoad measures failures of a large cluster while clients write and read.
 func (b *bench) measureLoad(ctx context.Context) error {
-	c, o := &benchCluster{}, b.rig
+	c, o := &benchCluster{}, b.unarchived() // the local cloud keeps its objects in memory
 	cases := b.loadCases(ctx, c)
 	if len(cases) == 0 {
 		return fmt.Errorf("--load-case: no case contains %q", b.load.only)
@@ -89,6 +89,7 @@ func (b *bench) measureCase(ctx context.Context, c *benchCluster, l loadCase) er
 		_, _ = etcd.Get(ctx, key) // requests fail while a member does
 	}
 	var took, gap time.Duration
+	begun := time.Now()
 	if err := c.withClients(ctx, l.times*b.load.rate, request, func() (err error) {
 		took, gap, err = c.interrupt(ctx, l.change, healthy)
 		return err
@@ -97,6 +98,10 @@ func (b *bench) measureCase(ctx context.Context, c *benchCluster, l loadCase) er
 	}
 	b.add(c, l.name, "s", took.Seconds())
 	b.add(c, l.name+": longest write gap", "s", gap.Seconds())
+	if comparing := c.comparing(begun); comparing > 0 {
+		b.add(c, l.name+": comparing the copy", "s", comparing.Seconds())
+		b.add(c, comparisonRow, "%", 100*comparing.Seconds()/(took-comparing).Seconds())
+	}
 	return c.withClient(ctx, func(etcd *clientv3.Client) error {
 		found, err := etcd.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 		if err != nil {

@@ -36,9 +36,9 @@ func (b *bench) measureOnlyRest(ctx context.Context) error {
 
 // measureTLS compares how long a cluster takes to form with certificates and without.
 func (b *bench) measureTLS(ctx context.Context) error {
-	encrypted := b.rig
-	encrypted.Authority = true
-	return b.pair(ctx, encrypted, b.rig, false, func(_ context.Context, measured, baseline *benchCluster) error {
+	plain := b.rig
+	plain.Authority = false
+	return b.pair(ctx, b.rig, plain, false, func(_ context.Context, measured, baseline *benchCluster) error {
 		for _, c := range []*benchCluster{measured, baseline} {
 			b.add(c, "a new cluster of 3, with TLS", "s", c.formed.Seconds())
 		}
@@ -84,9 +84,7 @@ func download(ctx context.Context, url string) error {
 
 // measureRefresh measures an instance refresh that launches each instance before it terminates one.
 func (b *bench) measureRefresh(ctx context.Context) error {
-	hooked := b.rig
-	hooked.Hooks = true
-	return b.cluster(ctx, &benchCluster{}, hooked, func(ctx context.Context, c *benchCluster) error {
+	return b.cluster(ctx, &benchCluster{}, b.rig, func(ctx context.Context, c *benchCluster) error {
 		took, gap, err := c.interrupt(ctx,
 			func([]clusterview.Instance) error { return c.Refresh(ctx, 100, 134) },
 			func(v *clusterview.View) error { return errors.Join(v.Settled(benchSize), c.Refreshed(ctx)) })

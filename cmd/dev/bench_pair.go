@@ -30,6 +30,7 @@ type benchCluster struct {
 	baseline bool
 	bare     bool          // etcd without a daemon
 	formed   time.Duration // how long it took to form
+	changed  time.Time     // when its members last changed
 }
 
 // pair forms a cluster and its baseline, and calls use with both.
@@ -51,7 +52,7 @@ func (b *bench) cluster(ctx context.Context, c *benchCluster, o rig.Options, use
 	defer cancel()
 	start := rig.Start
 	if c.bare {
-		start = rig.StartBare
+		start, o.Hooks, o.MaintenancePolicy = rig.StartBare, false, false
 	}
 	if o.Dir != "" {
 		b.clusters++
@@ -75,7 +76,7 @@ func (b *bench) cluster(ctx context.Context, c *benchCluster, o rig.Options, use
 	if err := c.until(ctx, healthy); err != nil {
 		return err
 	}
-	c.formed = time.Since(begun)
+	c.formed, c.changed = time.Since(begun), time.Now()
 	if _, err := c.settled(ctx); err != nil {
 		return err
 	}
@@ -107,7 +108,7 @@ func (c *benchCluster) until(ctx context.Context, check func(*clusterview.View) 
 // settled waits until nothing is left to do in the cluster, and returns its instances, the leader
 // last.
 func (c *benchCluster) settled(ctx context.Context) (all []clusterview.Instance, err error) {
-	if err := sleep(ctx, settleDown); err != nil {
+	if err := sleep(ctx, settleDown-time.Since(c.changed)); err != nil {
 		return nil, err
 	}
 	err = c.until(ctx, func(v *clusterview.View) error {

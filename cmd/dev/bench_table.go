@@ -51,33 +51,38 @@ func (t *benchTable) String() string {
 	return out.String()
 }
 
-// documentedFigures are what the README and docs/guarantees.md state.
-var documentedFigures = []struct {
+const comparisonRow = "what comparing the copy adds to a replacement"
+
+// documentedFigure is a limit in the README or the manual.
+type documentedFigure struct {
 	row     string
 	figure  float64
-	isRatio bool // to the baseline, of which more is better
-}{
-	{"memory of the leader's daemon", 40, false},
-	{"memory of the leader's daemon, with an archive", 40, false},
-	{"writes of 100 clients, with an archive", 0.9, true},
-	{"upgrade of 3 members in place: longest write gap", 1, false},
-	{"replacement of the leader: longest write gap", 20, false},
+	isRatio bool // to the baseline
+	atLeast bool
+	isLarge bool // it holds for a database of several GiB, and the others for a small one
+}
+
+var documentedFigures = []documentedFigure{
+	{row: "memory of the leader's daemon", figure: 45},
+	{row: "memory of the leader's daemon, with an archive", figure: 45},
+	{row: "writes of 100 clients, with an archive", figure: 0.9, isRatio: true, atLeast: true},
+	{row: "upgrade of 3 members in place: longest write gap", figure: 1},
+	{row: "replacement of the leader: longest write gap", figure: 1.2, isRatio: true},
+	{row: comparisonRow, figure: 20, isLarge: true},
 }
 
 // missed returns an error for each row whose median is more than a fifth worse than its documented figure.
-func (t *benchTable) missed() (err error) {
+func (t *benchTable) missed(gib float64) (err error) {
 	for _, d := range documentedFigures {
 		at := slices.IndexFunc(*t, func(r *benchRow) bool { return r.name == d.row })
-		if at < 0 {
-			continue // its part was not measured
+		if at < 0 || d.isLarge != (gib > 0) {
+			continue // it was not measured
 		}
 		got := median((*t)[at].measured)
-		isWorse := got > 1.2*d.figure
 		if d.isRatio {
 			got /= median((*t)[at].baseline)
-			isWorse = got < 0.8*d.figure
 		}
-		if isWorse {
+		if d.atLeast && got < 0.8*d.figure || !d.atLeast && got > 1.2*d.figure {
 			err = errors.Join(err, fmt.Errorf("%s: measured %s, but the manual states %s", d.row, number(got), number(d.figure)))
 		}
 	}

@@ -44,13 +44,13 @@ func TestBench_FailsIfItMissesDocumentedFigure(t *testing.T) {
 			t.Errorf("the benchmark has no row %q", d.row)
 		}
 		for worse, fails := range map[float64]bool{-0.5: false, 0.15: false, 0.25: true} {
-			if d.isRatio {
+			if d.atLeast {
 				worse = -worse
 			}
 			var table benchTable
 			table.add(d.row, "", false, d.figure*(1+worse))
 			table.add(d.row, "", true, 1)
-			if err := table.missed(); fails != (err != nil) {
+			if err := table.missed(map[bool]float64{true: 3}[d.isLarge]); fails != (err != nil) {
 				t.Errorf("%s, changed by %.2f: %v", d.row, worse, err)
 			}
 		}
@@ -59,7 +59,7 @@ func TestBench_FailsIfItMissesDocumentedFigure(t *testing.T) {
 
 func TestBench_RejectsWhatItCannotDoBeforeItMeasures(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--only nothing":                "give one of cluster, upgrade, archive",
+		"--only nothing":                "give one of cluster, loss, upgrade, archive",
 		"--only archive --write x.md":   "--only measures a part",
 		"--write ../../docs/archive.md": "no place for the table",
 	} {

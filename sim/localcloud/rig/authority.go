@@ -56,7 +56,7 @@ func (r *Rig) AlsoTrust(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	ca, leaf, err := issue(ctx, r.AWS(localcloud.Harness), key, r.options.Group, "root", private)
+	ca, leaf, err := issue(ctx, r.AWS(localcloud.Harness), key, r.options.Group, clientLeaf("root"), private)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func ClientTLS(ctx context.Context, cloud aws.Config, key, cluster, user string)
 	if err != nil {
 		return nil, err
 	}
-	ca, leaf, err := issue(ctx, cloud, key, cluster, user, private)
+	ca, leaf, err := issue(ctx, cloud, key, cluster, clientLeaf(user), private)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,11 @@ func ClientTLS(ctx context.Context, cloud aws.Config, key, cluster, user string)
 	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw}, PrivateKey: private}}}, nil
 }
 
-func issue(ctx context.Context, cloud aws.Config, name, cluster, user string, private crypto.Signer) (ca, leaf *x509.Certificate, err error) {
+func clientLeaf(user string) *authority.Leaf {
+	return &authority.Leaf{User: user, Owner: "a client", Life: clientLife}
+}
+
+func issue(ctx context.Context, cloud aws.Config, name, cluster string, wanted *authority.Leaf, private crypto.Signer) (ca, leaf *x509.Certificate, err error) {
 	key, err := authority.Open(ctx, kms.NewFromConfig(cloud), name)
 	if err != nil {
 		return nil, nil, err
@@ -114,20 +118,24 @@ func issue(ctx context.Context, cloud aws.Config, name, cluster, user string, pr
 	if ca, err = key.CA(ctx, cluster, authority.ForClients); err != nil {
 		return nil, nil, err
 	}
-	leaf, err = key.Issue(ctx, ca, private.Public(), &authority.Leaf{User: user, Owner: "a client", Life: clientLife})
+	leaf, err = key.Issue(ctx, ca, private.Public(), wanted)
 	return ca, leaf, err
 }
 
 // WriteClientFiles writes the certificate of a client that is the user root, its private key, and the CA certificate.
 func (r *Rig) WriteClientFiles(ctx context.Context) (ca, cert, key string, err error) {
 	ca, cert, key = filepath.Join(r.Dir(), "ca.pem"), filepath.Join(r.Dir(), "root.pem"), filepath.Join(r.Dir(), "root.key")
+	return ca, cert, key, r.writeFiles(ctx, clientLeaf("root"), ca, cert, key)
+}
+
+func (r *Rig) writeFiles(ctx context.Context, wanted *authority.Leaf, ca, cert, key string) error {
 	private, err := authority.PrivateKey(key)
 	if err != nil {
-		return "", "", "", err
+		return err
 	}
-	trusted, leaf, err := issue(ctx, r.AWS(localcloud.Harness), AuthorityKey, r.options.Group, "root", private)
+	trusted, leaf, err := issue(ctx, r.AWS(localcloud.Harness), AuthorityKey, r.options.Group, wanted, private)
 	if err != nil {
-		return "", "", "", err
+		return err
 	}
-	return ca, cert, key, errors.Join(os.WriteFile(ca, authority.PEM(trusted), 0o600), os.WriteFile(cert, authority.PEM(leaf), 0o600))
+	return errors.Join(os.WriteFile(ca, authority.PEM(trusted), 0o600), os.WriteFile(cert, authority.PEM(leaf), 0o600))
 }

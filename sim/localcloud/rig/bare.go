@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 )
@@ -32,6 +33,9 @@ func StartBare(ctx context.Context, o Options) (*Rig, error) {
 // bareCommand returns the command that runs the etcd of an instance. It is called for every start.
 // A server that has data ignores the flags about the initial cluster.
 func (r *Rig) bareCommand(i localcloud.Instance) *exec.Cmd {
+	if _, isDown := r.down.Load(i.ID); isDown {
+		return exec.Command("sleep", "0.1")
+	}
 	var minor string
 	file, err := r.configFile(i.ID)
 	text, unreadable := os.ReadFile(file)
@@ -41,17 +45,47 @@ func (r *Rig) bareCommand(i localcloud.Instance) *exec.Cmd {
 	}
 	var cluster []string
 	for _, o := range r.group() {
-		cluster = append(cluster, o.ID+"="+peerURL(o.PrivateIP))
+		cluster = append(cluster, o.ID+"="+r.url(o.PrivateIP, "2380"))
 	}
+	peer, client := r.url(i.PrivateIP, "2380"), r.url(i.PrivateIP, "2379")
 	args := []string{
 		"--name=" + i.ID, "--data-dir=" + filepath.Join(r.dataDir(i.ID), "etcd"), "--logger=zap", "--snapshot-count=10000",
-		"--listen-peer-urls=" + peerURL(i.PrivateIP), "--initial-advertise-peer-urls=" + peerURL(i.PrivateIP),
-		"--listen-client-urls=" + clientURL(i.PrivateIP), "--advertise-client-urls=" + clientURL(i.PrivateIP),
+		"--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer,
+		"--listen-client-urls=" + client, "--advertise-client-urls=" + client,
 		"--initial-cluster=" + strings.Join(cluster, ","), "--initial-cluster-token=bare",
 	}
-	cmd := exec.Command(filepath.Join(r.options.EtcdDir, minor, "etcd"), append(args, r.options.EtcdArgs...)...)
+	certificates, err := r.bareCertificates(i)
+	if err != nil {
+		r.options.Warn(fmt.Errorf("issue a certificate for %s: %w", i.ID, err))
+	}
+	cmd := exec.Command(filepath.Join(r.options.EtcdDir, minor, "etcd"), slices.Concat(args, certificates, r.options.EtcdArgs)...)
 	cmd.Env = plainEnvironment()
 	return cmd
+}
+
+// bareCertificates returns the flags for mutual TLS on both ports, if the rig has an authority.
+func (r *Rig) bareCertificates(i localcloud.Instance) (args []string, err error) {
+	if !r.options.Authority {
+		return nil, nil
+	}
+	disk := r.launcher.Disk(i.ID)
+	ca, cert, key := filepath.Join(disk, "ca.pem"), filepath.Join(disk, "server.pem"), filepath.Join(disk, "server.key")
+	for _, side := range []string{"--", "--peer-"} {
+		args = append(args, side+"trusted-ca-file="+ca, side+"cert-file="+cert, side+"key-file="+key, side+"client-cert-auth")
+	}
+	if _, err := os.Stat(cert); err == nil {
+		return args, nil
+	}
+	leaf := &authority.Leaf{Addresses: []net.IP{net.ParseIP(i.PrivateIP), net.IPv4(127, 0, 0, 1)}, Life: clientLife} // peers connect from the second
+	return args, r.writeFiles(context.Background(), leaf, ca, cert, key)
+}
+
+// KeepDown kills the etcd of a bare instance, which stays down until it is released. A server that
+// returns at once takes part in the election, and shortens it.
+func (r *Rig) KeepDown(ctx context.Context, instance string) (release func(), err error) {
+	r.down.Store(instance, true)
+	_, err = r.KillEtcd(ctx, instance)
+	return func() { r.down.Delete(instance) }, err
 }
 
 // group lists the instances of the group.
@@ -60,6 +94,13 @@ func (r *Rig) group() (list []awsfake.Instance) {
 	return slices.DeleteFunc(list, func(i awsfake.Instance) bool {
 		return i.Group != r.options.Group || i.Lifecycle != "InService"
 	})
+}
+
+func (r *Rig) url(address, port string) string {
+	if r.options.Authority {
+		return "https://" + net.JoinHostPort(address, port)
+	}
+	return "http://" + net.JoinHostPort(address, port)
 }
 
 func peerURL(address string) string   { return "http://" + net.JoinHostPort(address, "2380") }

@@ -32,9 +32,9 @@ func FinderOf(tls *tls.Config, endpoints func() []string) *Finder {
 
 // FinderInGroup returns a Finder that reads the instances from the cloud, for a cluster without DNS.
 func (r *Rig) FinderInGroup() *Finder {
-	return &Finder{find: func(context.Context) (urls []string, err error) {
+	return &Finder{tls: r.options.TLS, find: func(context.Context) (urls []string, err error) {
 		for _, i := range r.group() {
-			urls = append(urls, clientURL(i.PrivateIP))
+			urls = append(urls, r.url(i.PrivateIP, "2379"))
 		}
 		return urls, nil
 	}}

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -97,6 +98,7 @@ type Rig struct {
 	securityGroups map[string]string // IDs by region
 	authority      string            // ID of the authority key
 	zoneID         string
+	down           sync.Map // see KeepDown
 }
 
 // Start starts the cloud, creates the hosted zone, and starts the watcher.
