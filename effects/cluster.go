@@ -367,7 +367,7 @@ func (e *Effects) trackHealth(members []states.Member) {
 			e.progress[m.ID] = progress{m.Applied, now}
 		}
 		m.Applied, m.Advanced = e.progress[m.ID].applied, e.progress[m.ID].at // a busy member does not always answer
-		m.Closed = m.Health == states.Yes && e.isClosed(m.ID)
+		m.RefusesClients = m.Health == states.Yes && e.refusesClients(m.ID)
 		switch m.Health {
 		case states.Unknown: // it was not checked this time, which does not make it healthy
 		case states.Yes:

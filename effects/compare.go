@@ -137,7 +137,7 @@ func (e *Effects) raiseCorrupt(endpoints []string) task {
 
 // Witness compares members with the archive. All methods return at once.
 type Witness interface {
-	Inspect() states.Testimony
+	Inspect() states.ArchiveMatch
 	// Start starts a comparison, unless one runs. The function returns the members' data at a revision.
 	Start(cluster uint64, ask func(ctx context.Context, revision int64) ([]states.MemberData, error))
 }

@@ -249,9 +249,9 @@ func (o *Options) instances(asg *asgtypes.AutoScalingGroup, described map[string
 		if o.Public {
 			one.Address, one.DNSName = aws.ToString(in.PublicIpAddress), aws.ToString(in.PublicDnsName)
 		}
-		one.Stranger = !slices.ContainsFunc(in.Tags, func(tag ec2types.Tag) bool {
-			return aws.ToString(tag.Key) == "aws:autoscaling:groupName" && aws.ToString(tag.Value) == aws.ToString(asg.AutoScalingGroupName)
-		})
+		tag := slices.IndexFunc(in.Tags, func(tag ec2types.Tag) bool { return aws.ToString(tag.Key) == "aws:autoscaling:groupName" })
+		one.OtherGroup = tag >= 0 && aws.ToString(in.Tags[tag].Value) != aws.ToString(asg.AutoScalingGroupName)
+		one.Stranger = tag < 0 || one.OtherGroup // Auto Scaling removes the tag from an instance that is detached
 		list = append(list, one)
 	}
 	for _, in := range asg.Instances {
@@ -261,7 +261,8 @@ func (o *Options) instances(asg *asgtypes.AutoScalingGroup, described map[string
 			list = append(list, states.Instance{ID: id, AvailabilityZone: aws.ToString(in.AvailabilityZone), OtherRegion: otherRegion})
 			i = len(list) - 1
 		}
-		list[i].InGroup, list[i].Leaving, list[i].Stranger = staysInGroup(in.LifecycleState), strings.HasPrefix(string(in.LifecycleState), "Terminat"), false
+		list[i].InGroup, list[i].Leaving = staysInGroup(in.LifecycleState), strings.HasPrefix(string(in.LifecycleState), "Terminat")
+		list[i].Stranger, list[i].OtherGroup = false, false
 		list[i].Unhealthy = strings.EqualFold(aws.ToString(in.HealthStatus), "Unhealthy") // the API spells it both ways
 	}
 	return withZones(list)

@@ -62,11 +62,11 @@ func (t *turn) publishable(v *verdict) []Instance {
 		switch {
 		case in.Leaving, m.Name == t.Self.ID && t.Ending.Terminating == Yes: // the group can be stale
 			continue
-		case m.Health == Yes && !m.Closed && !t.published(in.Address) && t.Group.At.Before(t.DNS.At): // it may have withdrawn itself since the group was read
+		case m.takesClients() && !t.published(in.Address) && t.Group.At.Before(t.DNS.At): // it may have withdrawn itself since the group was read
 			v.needs.Group = min(v.needs.Group, medium)
 			return nil
 		}
-		if m.Health == Yes && !m.Closed || t.published(in.Address) && !t.shouldWithdraw(m) {
+		if m.takesClients() || t.published(in.Address) && !t.shouldWithdraw(m) {
 			list = append(list, in)
 		}
 	}

@@ -55,6 +55,6 @@ func (t *turn) mustCompare(me *Member) bool {
 // hasWrongCopy reports whether this learner's data differs from the voters', which agree.
 func (t *turn) hasWrongCopy() bool {
 	me, listed := t.Cluster.Member(t.Disk.Member)
-	isCopy := listed && me.Learner && !t.Disk.Joined && t.Now.Sub(t.Upkeep.Compared.At) < comparisonAge
+	isCopy := listed && me.Learner && !t.Disk.Joined && t.hasComparison()
 	return isCopy && t.comparesAs(me.ID, No) && !t.votersDiffer()
 }

@@ -45,7 +45,7 @@ func (t *turn) restartCommand() StartEtcd {
 		Minor: cmp.Or(t.newerThanRecorded(), t.Disk.Minor, t.oldestServer()), Name: t.Self.ID,
 		Address: t.Self.Address, State: ClusterRestart, Encryption: t.Disk.Encryption,
 	}
-	if t.Disk.Restored && !t.Disk.Joined {
+	if t.Disk.isNewlyRestored() {
 		start.Encryption = t.newEncryption(start.Minor)
 	}
 	return start

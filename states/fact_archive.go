@@ -63,8 +63,8 @@ type Earlier struct {
 	Source uint64 // the newest cluster in [Config.RestoreFrom]
 }
 
-// Testimony is the result of this daemon's last comparison of the voters' data with the archive.
-type Testimony struct {
+// ArchiveMatch is the result of this daemon's last comparison of the voters' data with the archive.
+type ArchiveMatch struct {
 	Running bool
 	At      time.Time // when that ended; zero if it never did
 	Right   []uint64  // empty if the archive does not tell them from the others

@@ -78,25 +78,28 @@ func (c *Cluster) runsAfter(minor MinorVersion) bool {
 
 // Member is one member of an etcd cluster.
 type Member struct {
-	ID         uint64
-	Name       string // instance ID; empty until an added member has started
-	Address    string // host of its peer URL
-	ClientURL  string // the first; empty until it has started and published itself
-	Encryption Encryption
-	Trust      Trust // only of members that were asked for their health
-	Learner    bool
-	Health     Fact      // Yes: it answers and reports a leader; No: it does not; Unknown: not checked
-	Unhealthy  time.Time // since when Health has been No without interruption
-	Closed     bool      // it has accepted no new client connection for 30 s; only the leader checks that
-	Version    Version   // of its server; unknown while it does not answer
-	Applied    uint64    // last raft index that it has applied
-	Advanced   time.Time // when Applied was last seen to rise
-	Alarm      string    // NOSPACE or CORRUPT, raised by this member or its cluster; empty if none
-	Database   Database
+	ID             uint64
+	Name           string // instance ID; empty until an added member has started
+	Address        string // host of its peer URL
+	ClientURL      string // the first; empty until it has started and published itself
+	Encryption     Encryption
+	Trust          Trust // only of members that were asked for their health
+	Learner        bool
+	Health         Fact      // Yes: it answers and reports a leader; No: it does not; Unknown: not checked
+	Unhealthy      time.Time // since when Health has been No without interruption
+	RefusesClients bool      // it has accepted no new client connection for 30 s; only the leader checks that
+	Version        Version   // of its server; unknown while it does not answer
+	Applied        uint64    // last raft index that it has applied
+	Advanced       time.Time // when Applied was last seen to rise
+	Alarm          string    // NOSPACE or CORRUPT, raised by this member or its cluster; empty if none
+	Database       Database
 }
 
 // Started reports whether the member has ever published itself to its cluster.
 func (m *Member) Started() bool { return m.ClientURL != "" }
+
+// takesClients reports whether the member is healthy, also for a new client.
+func (m *Member) takesClients() bool { return m.Health == Yes && !m.RefusesClients }
 
 // Key returns how AWS may identify the instance of the member: by its ID, which is the name of the
 // member, or by its address. The address is used if the member has never started, or if another

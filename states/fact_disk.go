@@ -55,6 +55,9 @@ type Disk struct {
 	Free, Size uint64
 }
 
+// isNewlyRestored reports whether the data was restored, and its cluster was not seen to serve yet.
+func (d *Disk) isNewlyRestored() bool { return d.Restored && !d.Joined }
+
 // OwnWrites is the reason for keeping data with writes that may exist nowhere else.
 const OwnWrites = "may have writes of its own"
 

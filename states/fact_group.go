@@ -29,9 +29,10 @@ type Instance struct {
 	InGroup          bool // listed by the auto-scaling group and not leaving it
 	Unhealthy        bool // the auto-scaling group has marked it so, and will replace it
 	Leaving          bool // the auto-scaling group is terminating it
-	// Stranger is set if the instance never belonged to the auto-scaling group. It may have the
-	// address of a terminated member.
+	// Stranger is set if the instance never belonged to the auto-scaling group, or was detached. It
+	// may have the address of a terminated member.
 	Stranger    bool
+	OtherGroup  bool // it belongs to another auto-scaling group
 	OtherRegion bool // in another region than this instance
 	// Launched is when EC2 last started the instance, by the clock of EC2. It is zero if unknown.
 	Launched time.Time
@@ -47,6 +48,11 @@ type Instance struct {
 // Up reports whether a server may answer on the instance, now or soon.
 func (i *Instance) Up() bool {
 	return i.Address != "" && (i.State == InstanceRunning || i.State == InstancePending)
+}
+
+// isOutside reports whether a running instance was detached from the group, or put in standby.
+func (i *Instance) isOutside() bool {
+	return i.State == InstanceRunning && !i.InGroup && !i.Leaving && !i.OtherGroup && i.Left.IsZero()
 }
 
 // IsInstanceID distinguishes an EC2 instance ID from any other name.

@@ -27,14 +27,14 @@ type Observation struct {
 	Service      Service        // which members serve clients
 	Shedding     bool           // the clients of the local server are being shed
 	Speeds       []Speed        // of the member of this instance, and on the leader of all that are healthy
-	Pulses       Pulses         // which members have a daemon
+	DaemonLeases DaemonLeases   // which members have a daemon
 	Join         Join           // this instance's attempt to join
 	DNS          DNS            // what is published in the hosted zone
 	Ending       Ending         // whether this daemon or this instance is being stopped
 	Upkeep       Upkeep         // what this daemon has last done for a healthy cluster
 	Archive      Archive        // the writer that archives the cluster
 	Verification Verification   // the last verification of the archive
-	Testimony    Testimony      // which members the archive agrees with
+	ArchiveMatch ArchiveMatch   // which members the archive agrees with
 	Earlier      Earlier        // archived data for a first cluster
 	NewKey       string         // the authority keys that the group's tag names, if this daemon is to start again with them
 	Certificates bool           // this instance has valid certificates from the authority key, for a server that is to use them

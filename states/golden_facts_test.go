@@ -41,6 +41,8 @@ func (d *goldenCase) group(rest string) error {
 			case "older":
 				in.Launched = d.o.Now.Add(-time.Minute)
 			case "stranger":
+				in.InGroup, in.Stranger, in.OtherGroup = false, true, true
+			case "detached":
 				in.InGroup, in.Stranger = false, true
 			case "no-address":
 				in.Address, in.DNSName, in.State = "", "", InstanceUnknown

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/looplab/fsm"
 	"math/rand/v2"
+
+	"github.com/looplab/fsm"
 )
 
 // FuzzStep checks Step with any possible observation. Step must reach a fixed point, decide the same for the same

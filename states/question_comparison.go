@@ -8,6 +8,9 @@ import (
 // comparisonAge is how long a comparison is used. Each server reads its whole database for it.
 const comparisonAge = time.Minute
 
+// hasComparison reports whether the last comparison can still be used.
+func (t *turn) hasComparison() bool { return t.Now.Sub(t.Upkeep.Compared.At) < comparisonAge }
+
 // covers reports whether the data of all these voters was compared.
 func (c *Comparison) covers(voters VoterSet) bool {
 	return !slices.ContainsFunc(voters, func(v Voter) bool {
@@ -45,7 +48,7 @@ func (t *turn) comparesAs(member uint64, same Fact) bool {
 
 // votersDiffer reports whether a current comparison shows two voters with different data.
 func (t *turn) votersDiffer() bool {
-	return t.Now.Sub(t.Upkeep.Compared.At) < comparisonAge && slices.ContainsFunc(t.Cluster.Members, func(m Member) bool {
+	return t.hasComparison() && slices.ContainsFunc(t.Cluster.Members, func(m Member) bool {
 		return !m.Learner && t.comparesAs(m.ID, No)
 	})
 }

@@ -27,10 +27,10 @@ func (t *turn) shouldWithdraw(m *Member) bool {
 	if m.Ours() && t.Group.Terminated(m.Key()) == Yes {
 		return true
 	}
-	if m.Closed {
+	if m.RefusesClients {
 		return votersIn(t.Cluster.Members).IsQuorum(func(v Voter) bool {
 			other, _ := t.Cluster.Member(v.ID)
-			return other.Health == Yes && !other.Closed
+			return other.takesClients()
 		})
 	}
 	return m.Health == No && t.Now.Sub(m.Unhealthy) >= drainGrace && t.Cluster.hasQuorum() && !t.followsSlowly(m)

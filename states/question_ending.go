@@ -173,6 +173,6 @@ func (t *turn) hasTimeToRestore() bool {
 
 // startsRestored reports whether a terminating instance has restored such data, and must start its server.
 func (t *turn) startsRestored() bool {
-	isRestored := t.Disk.State == DiskMember && t.Disk.Restored && !t.Disk.Joined && t.origin() == continues
+	isRestored := t.Disk.State == DiskMember && t.Disk.isNewlyRestored() && t.origin() == continues
 	return isRestored && t.inPendingClaim() && t.Claim.Record.Restore.Kept && t.hasTimeToRestore()
 }

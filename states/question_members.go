@@ -112,7 +112,7 @@ func (o *Observation) unhealthyReason() string {
 			return m.Alarm + " alarm"
 		case m.Learner:
 			return m.Key() + " is joining"
-		case m.Health != Yes || m.Closed:
+		case !m.takesClients():
 			unhealthy = m.Key()
 		}
 		n++
@@ -177,19 +177,19 @@ func (t *turn) removalReason(m *Member) string {
 	if why := t.Group.gone(m.Key()); why != "" || t.Now.Sub(m.Unhealthy) < drainGrace {
 		return why
 	}
-	if t.isParked(m) {
+	if t.isStoppedOutside(m) {
 		return "its instance is stopped, and not in service in the group"
 	}
 	return t.condemned(m.Key())
 }
 
-// parkedAfter is enough to stop an instance in standby, change it, and start it again.
-const parkedAfter = 5 * time.Minute
+// stoppedOutsideAfter is enough to stop an instance in standby, change it, and start it again.
+const stoppedOutsideAfter = 5 * time.Minute
 
-// isParked reports whether a member's instance was detached or put in standby, and then stopped. No
+// isStoppedOutside reports whether a member's instance was detached or put in standby, and then stopped. No
 // group replaces it, and its member keeps every new one out. Its disk keeps the data.
-func (t *turn) isParked(m *Member) bool {
+func (t *turn) isStoppedOutside(m *Member) bool {
 	in, _ := t.Group.Instance(m.Key())
 	isCurrent := t.Group.Known == Yes && t.Now.Sub(t.Group.At) <= staleGroup
-	return isCurrent && in.State == InstanceStopped && !in.InGroup && t.Now.Sub(m.Unhealthy) >= parkedAfter
+	return isCurrent && in.State == InstanceStopped && !in.InGroup && t.Now.Sub(m.Unhealthy) >= stoppedOutsideAfter
 }

@@ -69,7 +69,7 @@ func (t *turn) asOnlyMember() *turn {
 // its data. The claim that the restore has replaced proves nothing: a read can be stale.
 func (t *turn) isRestoredTooLate() bool {
 	d, c := &t.Disk, &t.Claim
-	if !d.Restored || d.Joined || c.Known != Yes || c.Exists != Yes || c.Foreign != "" {
+	if !d.isNewlyRestored() || c.Known != Yes || c.Exists != Yes || c.Foreign != "" {
 		return false
 	}
 	if t.Archive.Replaced == 0 && isEarlierToken(c.Record.Token, d.Token) { // an earlier daemon has restored it
@@ -110,7 +110,7 @@ func (t *turn) looksRestored() bool {
 func (t *turn) isLastOfLostCluster() bool {
 	r, g := &t.Claim.Record, &t.Group
 	waited := g.Hook.Holds == Terminating && t.Now.Sub(later(g.Hook.Since, t.led)) >= leaveTimeout && g.Desired > 0
-	isNew := t.Disk.Restored && !t.Disk.Joined // the terminated members are those of the cluster before it
+	isNew := t.Disk.isNewlyRestored() // the terminated members are those of the cluster before it
 	if !waited || isNew || t.Disk.State != DiskMember || t.OnTotalLoss != RestoreOnTotalLoss || !r.isOf(t.Disk.Cluster, t.PeerPort) || !t.quorumTerminated() {
 		return false
 	}

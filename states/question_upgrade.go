@@ -291,9 +291,10 @@ func (t *turn) logTooOld() bool {
 	return stepBetween(lock.From, lock.To).NewLog && t.Disk.Snapshot <= lock.Index
 }
 
-// holdsUpgradeLock reports whether this instance holds the upgrade lock, as far as it knows.
+// holdsUpgradeLock reports whether this instance holds the upgrade lock, as far as it knows. After
+// a restore it remembers the old cluster's lock.
 func (t *turn) holdsUpgradeLock() bool {
-	return t.Self.ID != "" && t.Cluster.Upgrade.Lock.Owner == t.Self.ID
+	return t.Self.ID != "" && t.Cluster.Upgrade.Lock.Owner == t.Self.ID && !t.Disk.isNewlyRestored()
 }
 
 // flagGone returns that the next minor would not start with a flag that the operator has set; empty

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// testimonyAge is how long the archive's answer is used. A whole database is built for it.
-const testimonyAge = 5 * time.Minute
+// archiveMatchAge is how long the archive's answer is used. A whole database is built for it.
+const archiveMatchAge = 5 * time.Minute
 
 // clearCorrupt ends the alarm CORRUPT, which etcd raises when members have different data. The leader compares the data of
 // all voters itself, because 3.5 does not say which member is wrong. The majority's data
@@ -47,12 +47,11 @@ func (t *turn) clearCorrupt(v *verdict) {
 // settleDispute raises the alarm if the archive writer has found that members differ. etcd itself
 // compares them only after a compaction, and the archive is stalled until then.
 func (t *turn) settleDispute(v *verdict) {
-	u := &t.Upkeep
 	switch {
-	case !t.Archive.Running || !t.Archive.Disputed.After(u.DisarmedAt) || t.State != LeadingHousekeeping:
+	case !t.Archive.Running || !t.Archive.Disputed.After(t.Upkeep.DisarmedAt) || t.State != LeadingHousekeeping:
 	case t.votersDiffer():
 		v.commands = append(v.commands, RaiseCorrupt{})
-	case t.Now.Sub(u.Compared.At) >= comparisonAge:
+	case !t.hasComparison():
 		v.commands = append(v.commands, CompareData{})
 	}
 }
@@ -66,14 +65,14 @@ func (t *turn) nextRepair() (Command, string) {
 		return nil, "checking the members"
 	case healthy < n:
 		return nil, fmt.Sprintf("waiting for all members to be healthy: %d of %d are", healthy, n)
-	case t.Now.Sub(t.Upkeep.Compared.At) >= comparisonAge:
+	case !t.hasComparison():
 		return CompareData{}, "comparing the data of the members"
 	case !t.Upkeep.Compared.covers(voters):
 		return nil, "their data could not be compared; retrying every minute"
 	}
 	hash, isKnown := t.Upkeep.Compared.majority(voters)
 	if !isKnown {
-		hash, isKnown = t.testifiedHash(voters)
+		hash, isKnown = t.archivedHash(voters)
 	}
 	if !isKnown {
 		return t.consultArchive()
@@ -94,21 +93,21 @@ func (t *turn) nextRepair() (Command, string) {
 		fmt.Sprintf("the data of %s is wrong: removing it, so that it joins again", wrong.Key())
 }
 
-// hasTestimony reports whether the archive was asked during this alarm, and not long ago.
-func (t *turn) hasTestimony() bool {
-	return t.Testimony.At.After(t.Upkeep.DisarmedAt) && t.Now.Sub(t.Testimony.At) < testimonyAge
+// hasArchiveMatch reports whether the archive was asked during this alarm, and not long ago.
+func (t *turn) hasArchiveMatch() bool {
+	return t.ArchiveMatch.At.After(t.Upkeep.DisarmedAt) && t.Now.Sub(t.ArchiveMatch.At) < archiveMatchAge
 }
 
-// testifiedHash returns the present hash of the voters that had the archive's data, if they have one.
+// archivedHash returns the present hash of the voters that had the archive's data, if they have one.
 // The archive is a little behind, so they may differ in a later revision.
-func (t *turn) testifiedHash(voters VoterSet) (hash uint32, exists bool) {
+func (t *turn) archivedHash(voters VoterSet) (hash uint32, exists bool) {
 	var hashes []uint32
-	for _, id := range t.Testimony.Right {
+	for _, id := range t.ArchiveMatch.Right {
 		if voters.Has(id) {
 			hashes = append(hashes, t.Upkeep.Compared.of(id).Hash)
 		}
 	}
-	if len(slices.Compact(hashes)) != 1 || !t.hasTestimony() {
+	if len(slices.Compact(hashes)) != 1 || !t.hasArchiveMatch() {
 		return 0, false
 	}
 	return hashes[0], true
@@ -120,12 +119,12 @@ func (t *turn) consultArchive() (Command, string) {
 	switch {
 	case !t.Archive.Configured:
 		return nil, undecided + ": " + advice
-	case t.Testimony.Running:
+	case t.ArchiveMatch.Running:
 		return nil, undecided + ": comparing the members with the archive"
-	case !t.hasTestimony():
+	case !t.hasArchiveMatch():
 		return ConsultArchive{}, undecided + ": comparing the members with the archive"
 	}
-	return nil, fmt.Sprintf("%s, and the archive does not decide (%s): %s", undecided, cmp.Or(t.Testimony.Error, "they differ after its end"), advice)
+	return nil, fmt.Sprintf("%s, and the archive does not decide (%s): %s", undecided, cmp.Or(t.ArchiveMatch.Error, "they differ after its end"), advice)
 }
 
 // wrongMember returns a voter whose data has another hash; nil if there is none. The leader comes last: then the data of all

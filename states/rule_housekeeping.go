@@ -138,10 +138,10 @@ func (t *turn) paused(v *verdict) bool {
 func (t *turn) reportMembers(v *verdict) {
 	for i := range t.Cluster.Members {
 		m := &t.Cluster.Members[i]
-		if in, known := t.Group.Instance(m.Name); known && in.Stranger && in.State == InstanceRunning {
+		if in, known := t.Group.Instance(m.Name); known && in.OtherGroup && in.State == InstanceRunning {
 			v.report(MemberUnknown, in.ID+" is a member, and in another auto-scaling group: does that group have the same --cluster-name by mistake?")
 		}
-		if m.Closed {
+		if m.RefusesClients {
 			v.report(MemberUnhealthy, fmt.Sprintf("member %x (%s) accepts no new client connection: etcd may be out of file descriptors, or its daemon frozen", m.ID, m.Key()))
 		}
 		if m.Health == Yes && !m.Learner {
@@ -167,6 +167,8 @@ func (t *turn) reportMembers(v *verdict) {
 			if since >= startTimeout {
 				v.report(JoinSlow, fmt.Sprintf("%s has been joining for more than %s: no other instance can join until it finishes", m.Key(), startTimeout))
 			}
+		case m.Ours() && in.isOutside():
+			v.advise(MemberUnhealthy, fmt.Sprintf("member %x (%s) is unhealthy, and no group replaces its instance", m.ID, m.Key()), Remedy{Terminate, in.ID})
 		case in.State == InstanceRunning && in.Left.IsZero():
 			v.report(MemberUnhealthy, fmt.Sprintf("member %x (%s) is unhealthy while its instance runs", m.ID, m.Key()))
 		case in.State == InstanceStopped:

@@ -54,9 +54,8 @@ func (t *turn) reportSurplus(v *verdict) {
 	for i := range t.Cluster.Members {
 		m := &t.Cluster.Members[i]
 		in, _ := t.Group.Instance(m.Name)
-		isOutside := in.State == InstanceRunning && !in.InGroup && !in.Leaving && !in.Stranger
 		isNew := t.Now.Sub(in.Launched) < startTimeout // Auto Scaling may not list it yet
-		if isOutside && !isNew && m.Health == Yes {
+		if in.isOutside() && !isNew && m.Health == Yes {
 			v.advise(MemberSurplus, in.ID+" is a member, but not in service in the group", Remedy{Return, in.ID})
 		}
 	}

@@ -33,11 +33,13 @@ func TestInstances_AreRepairedOrReported(t *testing.T) {
 		remedy                 Action
 	}{
 		{"terminated", "terminated", ", i-d unhealthy 1m", true, "", ""},
-		{"detached or in standby, and stopped", "outside stopped", ", i-d unhealthy 6m", true, MemberUnhealthy, Terminate},
-		{"detached without the group's tag, and stopped", "stranger stopped", ", i-d unhealthy 6m", true, MemberUnhealthy, Terminate},
+		{"in standby, and stopped", "outside stopped", ", i-d unhealthy 6m", true, MemberUnhealthy, Terminate},
+		{"detached, and stopped", "detached stopped", ", i-d unhealthy 6m", true, MemberUnhealthy, Terminate},
 		{"stopped in the group", "stopped", ", i-d unhealthy 6m", false, MemberUnhealthy, Terminate},
-		{"detached or in standby, and unhealthy", "outside", ", i-d unhealthy 6m", false, MemberUnhealthy, Investigate},
-		{"detached or in standby, and healthy", "outside", ", i-d", false, MemberSurplus, Return},
+		{"detached, and unhealthy", "detached", ", i-d unhealthy 6m", false, MemberUnhealthy, Terminate},
+		{"detached, and healthy", "detached", ", i-d", false, MemberSurplus, Return},
+		{"in standby, and unhealthy", "outside", ", i-d unhealthy 6m", false, MemberUnhealthy, Terminate},
+		{"in standby, and healthy", "outside", ", i-d", false, MemberSurplus, Return},
 		{"in another group", "stranger", ", i-d", false, MemberUnknown, Correct},
 		{"unable to join", "running", "", false, LaunchFailing, Investigate},
 		{"unable to finish its join", "running", ", i-d learner unhealthy 6m", false, JoinSlow, Investigate},
@@ -104,7 +106,7 @@ func TestHousekeeping_WithdrawsMemberThatAcceptsNoClients(t *testing.T) {
 	for closed, withdrawn := range []bool{false, true, false} { // one address cannot take all clients
 		d := leader(t)
 		for i := range closed {
-			d.o.Cluster.Members[i+1].Closed = true
+			d.o.Cluster.Members[i+1].RefusesClients = true
 		}
 		got := d.decide(t)
 		if _, reported := reportOf(got, MemberUnhealthy); contains[PublishDNS](got) != withdrawn || reported != (closed > 0) {
@@ -115,19 +117,19 @@ func TestHousekeeping_WithdrawsMemberThatAcceptsNoClients(t *testing.T) {
 
 func TestTakeover_NeedsProofThatLeadersDaemonIsSilent(t *testing.T) {
 	for name, c := range map[string]struct {
-		of          []Pulse
+		of          []DaemonLease
 		read, moved time.Duration // ago
 		takes       bool
 	}{
-		"silent":                 {[]Pulse{{0xa1, epoch.Add(-silentAfter)}}, 0, time.Hour, true},
-		"restarting":             {[]Pulse{{0xa1, epoch.Add(-silentAfter + time.Second)}}, 0, time.Hour, false},
+		"silent":                 {[]DaemonLease{{0xa1, epoch.Add(-silentAfter)}}, 0, time.Hour, true},
+		"restarting":             {[]DaemonLease{{0xa1, epoch.Add(-silentAfter + time.Second)}}, 0, time.Hour, false},
 		"of an earlier release":  {nil, 0, time.Hour, false},
-		"a follower's is silent": {[]Pulse{{0xc3, epoch.Add(-time.Hour)}}, 0, time.Hour, false},
-		"not read for long":      {[]Pulse{{0xa1, epoch.Add(-time.Hour)}}, 21 * time.Second, time.Hour, false},
-		"a move has just failed": {[]Pulse{{0xa1, epoch.Add(-time.Hour)}}, 0, time.Second, false},
+		"a follower's is silent": {[]DaemonLease{{0xc3, epoch.Add(-time.Hour)}}, 0, time.Hour, false},
+		"not read for long":      {[]DaemonLease{{0xa1, epoch.Add(-time.Hour)}}, 21 * time.Second, time.Hour, false},
+		"a move has just failed": {[]DaemonLease{{0xa1, epoch.Add(-time.Hour)}}, 0, time.Second, false},
 	} {
 		d := leader(t, "daemon i-b of releaseetcd wants 3.7 has 3.7", "state Running", "local i-b leader i-a for 1h")
-		d.o.Pulses, d.o.Upkeep.YieldedAt = Pulses{At: epoch.Add(-c.read), Of: c.of}, epoch.Add(-c.moved)
+		d.o.DaemonLeases, d.o.Upkeep.YieldedAt = DaemonLeases{At: epoch.Add(-c.read), Of: c.of}, epoch.Add(-c.moved)
 		if got := d.decide(t); contains[MoveLeader](got) != c.takes {
 			t.Errorf("%s: commands %v", name, got.Commands)
 		}

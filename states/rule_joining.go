@@ -113,7 +113,7 @@ func (t *turn) startAwaited(v *verdict, p *Peer) {
 // same name by mistake.
 func (t *turn) reportOtherGroup(v *verdict) {
 	for i := range t.Cluster.Members {
-		if in, known := t.Group.Instance(t.Cluster.Members[i].Name); known && in.Stranger && in.State == InstanceRunning {
+		if in, known := t.Group.Instance(t.Cluster.Members[i].Name); known && in.OtherGroup && in.State == InstanceRunning {
 			v.report(MemberUnknown, "this instance joins a cluster of another auto-scaling group, which has "+in.ID+": does that group have the same --cluster-name by mistake?")
 			return
 		}

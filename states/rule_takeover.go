@@ -10,7 +10,7 @@ const (
 	// during one that fails.
 	takeoverPause = 30 * time.Second
 	// silentAfter is how long a daemon may be silent: longer than its restart takes.
-	silentAfter = 3 * PulseEvery
+	silentAfter = 3 * RenewEvery
 )
 
 // takeLeadership moves the leadership away from a member without a daemon, because only the leader's
@@ -51,9 +51,9 @@ func (t *turn) reportSilentDaemons(v *verdict) {
 
 // daemonSilentFor returns for how long a member's daemon is known not to have renewed its lease.
 func (t *turn) daemonSilentFor(m *Member) time.Duration {
-	p := &t.Pulses
-	i := slices.IndexFunc(p.Of, func(of Pulse) bool { return of.Member == m.ID })
-	if i < 0 || t.Now.Sub(p.At) > 2*PulseEvery || p.At.Before(t.Local().Since) {
+	p := &t.DaemonLeases
+	i := slices.IndexFunc(p.Of, func(of DaemonLease) bool { return of.Member == m.ID })
+	if i < 0 || t.Now.Sub(p.At) > 2*RenewEvery || p.At.Before(t.Local().Since) {
 		return 0
 	}
 	return p.At.Sub(p.Of[i].Last)

@@ -13,14 +13,14 @@ type Witness struct {
 	ports *Ports
 
 	mu   sync.Mutex
-	last states.Testimony
+	last states.ArchiveMatch
 }
 
 // NewWitness returns a witness that does nothing yet.
 func NewWitness(p Ports) *Witness { return &Witness{ports: &p} }
 
-// Inspect returns the last testimony.
-func (w *Witness) Inspect() states.Testimony {
+// Inspect returns the result of the last comparison.
+func (w *Witness) Inspect() states.ArchiveMatch {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.last
@@ -38,7 +38,7 @@ func (w *Witness) Start(cluster uint64, ask func(context.Context, int64) ([]stat
 		right, err := w.testify(ctx, cluster, ask)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.last = (states.Testimony{At: w.ports.Clock.Now(), Right: right}); err != nil {
+		if w.last = (states.ArchiveMatch{At: w.ports.Clock.Now(), Right: right}); err != nil {
 			w.last.Error = err.Error()
 		}
 	})

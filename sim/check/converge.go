@@ -40,6 +40,7 @@ type past struct {
 	changes   int
 	clusters  int
 	unclosed  int
+	unlisted  []*world.Node // surviving voters that the claim lacked
 	members   *states.Member
 }
 
@@ -48,8 +49,18 @@ func (q *Quiet) ask(of func(*Check) func(*Quiet) error) { ask(q.check, q, of) }
 func (q *Quiet) remember() {
 	q.before = past{mutations: q.check.mutations, changes: q.check.changes, clusters: len(q.check.serving), unclosed: q.check.unclosed}
 	if q.lost != nil {
-		q.before.members = &q.lost.Members()[0]
+		q.before.members, q.before.unlisted = &q.lost.Members()[0], q.unlistedSurvivors()
 	}
+}
+
+// unlistedSurvivors returns the instances with a voter of the lost cluster that the claim lacks.
+func (q *Quiet) unlistedSurvivors() []*world.Node {
+	return slices.DeleteFunc(q.world.Running(), func(n *world.Node) bool { return voterOf(n, q.lost) == nil || q.world.Claims(n) })
+}
+
+// newlyListed returns how many of them the claim has gained.
+func (q *Quiet) newlyListed() int {
+	return len(q.before.unlisted) - len(slices.DeleteFunc(slices.Clone(q.before.unlisted), q.world.Claims))
 }
 
 // Converge demands a whole cluster, which then does not change any more. It returns how long that took, or why the run is excused.
@@ -403,7 +414,7 @@ func leavesLossAlone(q *Quiet) error {
 func (q *Quiet) changedAfterLoss() error {
 	const lost = "a majority of the data is lost for good, but "
 	switch changes := q.check.changes - q.before.changes; {
-	case q.before.members != &q.lost.Members()[0] || changes != 0:
+	case q.before.members != &q.lost.Members()[0] || changes > 0 && !q.check.excuses(survivorListed, changes == q.newlyListed()):
 		return fmt.Errorf(lost+"%d changes were made in %s", changes, lossWatch)
 	case len(q.check.serving) != q.before.clusters:
 		return fmt.Errorf(lost + "a new cluster was formed")

@@ -37,7 +37,7 @@ type Cluster struct {
 	dropped    []uint64             // those of them that --force-new-cluster has removed
 	begun      []uint64             // member IDs that have ever had a data directory
 	locks      []lock
-	pulses     map[int64]pulse
+	daemons    map[int64]daemonLease
 	keys       []effects.EtcdKey // without a lease
 	history    History
 	lost       []History // with the ends that the cluster has lost

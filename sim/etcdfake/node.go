@@ -20,6 +20,9 @@ type Node struct {
 	// UnfitAfter is how long such a server runs: one that first reads gigabytes fails late.
 	UnfitAfter time.Duration
 
+	// Exhausted says that its server is out of file descriptors: only open connections work.
+	Exhausted bool
+
 	// Key has the authority keys of the instance; empty: it has no certificates.
 	Key string
 	// trust is which of them the certificates on its disk trust.

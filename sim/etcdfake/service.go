@@ -31,3 +31,15 @@ func (n *Node) SeesDown(other *Node) bool {
 	_, err := n.world.route(n.Address, other.Address, ClientPort)
 	return errors.Is(err, effects.ErrRefused) || n.Reaches(other) && other.IsLeaderless()
 }
+
+// Connect opens a new connection to the client port of a server, and returns its node.
+func (n *Node) Connect(endpoint string) (*Node, error) {
+	address := host(endpoint)
+	if _, err := n.world.route(n.Address, address, ClientPort); err != nil {
+		return nil, err
+	}
+	if to := n.world.byAddress[address]; !to.Exhausted {
+		return to, nil
+	}
+	return nil, Timeout
+}

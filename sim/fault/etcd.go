@@ -68,6 +68,9 @@ func stall(n *world.Node, on bool)    { n.World.Etcd.Stall(n.ID, on) }
 func lag(n *world.Node, on bool)      { n.World.Etcd.Lag(n.ID, on) }
 func distrust(n *world.Node, on bool) { n.World.Etcd.Distrust(n.ID, on) }
 
+// Exhaust lets a server run out of file descriptors.
+func Exhaust(n *world.Node, on bool) { n.Etcd.Exhausted = on }
+
 // StallDisk lets writes to the disk hang.
 func StallDisk(n *world.Node, on bool) { n.World.Etcd.StallDisk(n.ID, on) }
 

@@ -105,6 +105,7 @@ func init() {
 		{name: "etcd hangs", at: onEtcd, does: "etcd accepts connections and does nothing else", share: 0.15, rate: common, most: 15 * time.Minute, happen: whileLasts(hang)},
 		{name: "quorum lost", at: onGroup, does: "a majority of the servers hangs", share: 0.1, rate: rare, most: 10 * time.Minute, happen: hangMajority},
 		{name: "etcd stalls", at: onEtcd, does: "the client port does not answer, as during defragmentation", share: 0.15, rate: common, least: time.Second, most: time.Minute, happen: whileLasts(stall)},
+		{name: "out of descriptors", at: onEtcd, does: "the server accepts no new client connection, and serves the open ones", share: 0.1, rate: rare, most: 15 * time.Minute, happen: whileLasts(Exhaust)},
 		{name: "etcd lags", at: onEtcd, does: "the server receives entries from its leader and applies none", share: 0.15, rate: common, most: 10 * time.Minute, happen: whileLasts(lag)},
 		{name: "server unfit later", at: onEtcd, does: "servers of the newest minor exit 70 s after each start on the instance", share: 0.15, rate: common, least: 2 * time.Minute, most: 30 * time.Minute, happen: whileLasts(BreakNewestLater)},
 		{name: "large data", at: onGroup, does: "the database has gigabytes: new members take up to 20 minutes to receive it, and servers minutes to start", share: 0.1, rate: rare, least: 10 * time.Minute, most: 30 * time.Minute, draw: drawMinutes, happen: enlargeData, needs: []plan.Kind{Terminate}},

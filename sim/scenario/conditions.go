@@ -42,7 +42,8 @@ var conditions = map[string]condition{
 
 // parseCondition reads one of conditions, or
 //
-//	not CONDITION | members 3 | version 3.7 | d is Joining | d is learner | d is leader | d runs 3.7 | d has no etcd | logged TOTAL LOSS
+//	not CONDITION | members 3 | version 3.7 | d is Joining | d is learner | d is leader | d runs 3.7 | d has no etcd | d sheds |
+//	d is withdrawn | logged TOTAL LOSS
 func parseCondition(words []string) (condition, error) {
 	if c := conditions[strings.Join(words, " ")]; c != nil {
 		return c, nil
@@ -58,7 +59,7 @@ func parseCondition(words []string) (condition, error) {
 		return func(p *player) bool { c := p.world.Served(); return c != nil && c.Version().String() == words[1] }, nil
 	case len(words) > 1 && words[0] == "logged":
 		return func(p *player) bool { return p.logged(strings.Join(words[1:], " ")) }, nil
-	case len(words) > 2 && words[0] != "claim":
+	case len(words) > 2 && words[0] != "claim", len(words) == 2 && words[1] == "sheds":
 		is, err := parseState(words[1:])
 		if err == nil {
 			err = checkNames(words[:1])
@@ -84,6 +85,10 @@ func parseState(words []string) (func(*world.Node) bool, error) {
 			m := memberOf(n)
 			return m != nil && n.World.Served().Leader() == m.ID
 		}, nil
+	case what == "sheds":
+		return func(n *world.Node) bool { return n.Daemon.Sheds }, nil
+	case what == "is withdrawn":
+		return func(n *world.Node) bool { return !slices.Contains(addressesIn(n.World), n.Address) }, nil
 	case what == "has no etcd":
 		return func(n *world.Node) bool { return !n.Etcd.Running() }, nil
 	case words[0] == "is" && slices.Contains(states.States(), states.State(words[1])):
@@ -182,9 +187,9 @@ func (p *player) memberIDs() (ids []uint64) {
 	return ids
 }
 
-// addresses are those of the DNS address record.
-func (p *player) addresses() []string {
-	for _, r := range p.world.Cloud.Records(p.world.ZoneID) {
+// addressesIn returns the values of the DNS address record.
+func addressesIn(w *world.World) []string {
+	for _, r := range w.Cloud.Records(w.ZoneID) {
 		if r.Type == "A" {
 			return r.Values
 		}
@@ -193,7 +198,7 @@ func (p *player) addresses() []string {
 }
 
 func (p *player) published() bool {
-	return slices.ContainsFunc(p.world.Running(), func(n *world.Node) bool { return slices.Contains(p.addresses(), n.Address) && n.Etcd.Running() })
+	return slices.ContainsFunc(p.world.Running(), func(n *world.Node) bool { return slices.Contains(addressesIn(p.world), n.Address) && n.Etcd.Running() })
 }
 
 // claim is the state of the claim and the instances that it lists; empty if there is none, or if it is not in Route53.

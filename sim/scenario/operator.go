@@ -1,9 +1,13 @@
 package scenario
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -70,5 +74,33 @@ func (p *player) damage(back int) error {
 	if !p.world.DamageArchive(back, func([]byte) []byte { return nil }) {
 		return errors.New("the archive has no such object")
 	}
+	return nil
+}
+
+func (p *player) standby(n *world.Node) error {
+	p.world.History.Operated = true
+	_, err := p.world.Cloud.AutoScaling(world.Operator).EnterStandby(context.Background(), &autoscaling.EnterStandbyInput{
+		AutoScalingGroupName: aws.String(world.GroupName), InstanceIds: []string{n.ID}, ShouldDecrementDesiredCapacity: aws.Bool(true),
+	})
+	return err
+}
+
+func (p *player) detach(n *world.Node) error {
+	p.world.History.Operated = true
+	_, err := p.world.Cloud.AutoScaling(world.Operator).DetachInstances(context.Background(), &autoscaling.DetachInstancesInput{
+		AutoScalingGroupName: aws.String(world.GroupName), InstanceIds: []string{n.ID}, ShouldDecrementDesiredCapacity: aws.Bool(false),
+	})
+	return err
+}
+
+func (p *player) failOver() error {
+	for _, n := range p.world.Running() {
+		if err := p.end(n); err != nil {
+			return err
+		}
+	}
+	for end := p.world.Now + time.Minute; len(p.world.Running()) > 0 && p.world.RunNext(end); {
+	}
+	p.world.FailOver()
 	return nil
 }

@@ -83,6 +83,8 @@ func init() {
 		"hang-quietly": toEach(switched(fault.HangInstance, false)),      // hang-quietly a: the same, but its status check passes
 		"stop":         toEach((*player).stop),                           // stop a b: the group does not replace them
 		"start":        alone((*player).start),                           // start: all that are stopped
+		"standby":      toEach((*player).standby),                        // standby a: without a replacement, and nobody remembers it
+		"detach":       toEach((*player).detach),                         // detach a: with a replacement, and nobody remembers it
 		"zone":         readZone,                                         // zone a fails: all its instances end at once
 		"refresh":      with(time.ParseDuration, (*player).refresh),      // refresh 60s: an instance refresh with this warm-up replaces all instances
 		"resize":       with(strconv.Atoi, (*player).resize),             // resize 5
@@ -97,6 +99,8 @@ func init() {
 		"again":      alone((*player).again),               // again: the last of these commands is killed, and typed once more
 		"damage":     with(strconv.Atoi, (*player).damage), // damage 2: the third newest object of the archive is emptied
 		"recover":    toEach((*player).recover),            // recover a: an operator runs recover
+
+		"fail-over": alone((*player).failOver), // fail-over: all instances, the claim and DNS are lost, and the next instances have --restore-from
 
 		"migrate":  readMigrate,  // migrate finish | migrate leave: the commands of these names
 		"external": readExternal, // external hang | external resume: all machines of the existing cluster
@@ -118,6 +122,8 @@ func init() {
 		"crash-etcd":  toEach((*player).crashEtcd),                     // crash-etcd leader
 		"expel":       toEach((*player).expel),                         // expel b c: etcd exits because a peer wrongly answered that its member was removed
 		"remove":      toEach((*player).remove),                        // remove b: etcdctl member remove, on the leader
+		"exhaust":     toEach(switched(fault.Exhaust, true)),           // exhaust b: its server is out of file descriptors
+		"relieve":     toEach(switched(fault.Exhaust, false)),          // relieve b: it accepts connections again
 		"unfit":       toEach(switched(fault.BreakNewest, true)),       // unfit b: servers of the newest minor exit at once there
 		"unfit-late":  toEach(switched(fault.BreakNewestLater, true)),  // unfit-late b: they exit after 70 s
 		"fit":         toEach(switched(fault.BreakNewest, false)),      // fit b: they run again

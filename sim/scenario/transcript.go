@@ -122,7 +122,7 @@ func (t *Transcript) Entry(e *result.Entry) {
 // look adds a line for each subject that has changed.
 func (t *Transcript) look() {
 	t.subject("members", t.memberList())
-	t.subject("dns", t.sorted(strings.Join(t.player.addresses(), " ")))
+	t.subject("dns", t.sorted(strings.Join(addressesIn(t.player.world), " ")))
 	state, named, _ := strings.Cut(t.player.claim(), " ")
 	t.subject("claim", strings.TrimSpace(state+" "+t.sorted(named)))
 	t.subject("join lock", t.player.joinLock())

@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // ReplaceCluster runs `etcd-appliance restore --cluster` on an instance, or `recover` if kept is set.
@@ -30,12 +32,27 @@ func (w *World) RunUntilApplied(n *Node, o *Order) error {
 
 // StartEmpty follows docs/recovery.md#start-an-empty-cluster.
 func (w *World) StartEmpty() {
-	ctx := context.Background()
 	w.Trace.Say("", "the operator deletes the claim and the address record")
+	w.startOver(states.RestoreNothing, "A", "TXT")
+}
+
+// replica stands for a copy of the archive that lacks nothing.
+const replica = "s3://" + ArchiveBucket
+
+// FailOver follows docs/backups.md#fail-over: new instances find nothing of the cluster but its archive.
+func (w *World) FailOver() {
+	w.Trace.Say("", "the operator creates the stack again, with RestoreFrom")
+	w.startOver(replica, "A", "TXT", "SRV")
+}
+
+// startOver deletes the claim and some types of records, and sets --restore-from.
+func (w *World) startOver(restoreFrom string, types ...string) {
+	ctx := context.Background()
 	for _, c := range w.Etcd.Clusters() {
 		w.History.Replaced[c.ID()], w.History.Confirmed[c.ID()] = true, true
 	}
-	if w.ignoresArchive = w.Plan.Archive > 0; w.ignoresArchive {
+	if w.Plan.Archive > 0 {
+		w.restoreFrom = restoreFrom
 		for _, n := range w.Running() {
 			n.Daemon.Kill() // the next one has the setting
 		}
@@ -45,7 +62,7 @@ func (w *World) StartEmpty() {
 		must(err)
 	}
 	for _, r := range w.Cloud.Records(w.ZoneID) {
-		if r.Type != "A" && r.Type != "TXT" {
+		if !slices.Contains(types, r.Type) {
 			continue
 		}
 		set := &r53types.ResourceRecordSet{Name: aws.String(r.Name), Type: r53types.RRType(r.Type), TTL: aws.Int64(r.TTL)}
@@ -65,6 +82,12 @@ func (w *World) AwaitsApproval() bool { return strings.Contains(w.claimText(), "
 
 // ClaimsRestore reports whether the claim names a cluster to restore the data from.
 func (w *World) ClaimsRestore() bool { return strings.Contains(w.claimText(), " restore=") }
+
+// Claims reports whether the claim lists an instance.
+func (w *World) Claims(n *Node) bool {
+	_, members, _ := strings.Cut(w.claimText(), " members=")
+	return strings.Contains(members, n.ID)
+}
 
 func (w *World) claimText() string {
 	text := string(w.Cloud.Object(bucket, effects.ClaimKey(GroupName)))

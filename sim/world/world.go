@@ -81,16 +81,16 @@ type World struct {
 	Reasons    map[string]bool // every reason and report of a daemon; nil: not recorded
 	AfterEvent func()          // nil: nothing
 
-	ignoresArchive bool // an operator has set --restore-from=none
-	tagged         bool // an operator has set tags of the group
-	moves          bool // there is a second group, see LaunchNextGroup
-	queue          queue
-	lasting        []*lasting
-	launched       []*Node          // in order of launch, booted or not
-	byID           map[string]*Node // that have booted
-	client         *plan.Random
-	idle           []*coroutine
-	errands        []*Errand
+	restoreFrom string // as an operator has set --restore-from
+	tagged      bool   // an operator has set tags of the group
+	moves       bool   // there is a second group, see LaunchNextGroup
+	queue       queue
+	lasting     []*lasting
+	launched    []*Node          // in order of launch, booted or not
+	byID        map[string]*Node // that have booted
+	client      *plan.Random
+	idle        []*coroutine
+	errands     []*Errand
 }
 
 // History is what happened that the checks cannot see in AWS or etcd.

@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
@@ -51,6 +52,7 @@ func TestClients(t *testing.T) {
 		{"overload", (*event).isOverloaded, false},
 		{"certificate", (*event).renewsCertificate, false},
 		{"partition", (*event).isCutOff, false},
+		{"partition under the upgrade lock", (*event).isCutOffWithLock, true},
 		{"silent death", (*event).dies, false},
 		{"refresh", (*event).isRefreshed, true},
 		{"total loss", (*event).losesAll, true},
@@ -235,6 +237,23 @@ func (e *event) isCutOff() {
 	serves := time.Now()
 	eventually(e.ctx, e.t, e.connects)
 	e.t.Logf("| clients are admitted after it serves again | %.1f s |", time.Since(serves).Seconds())
+}
+
+// isCutOffWithLock lasts for longer than any timeout of the daemon that sheds.
+func (e *event) isCutOffWithLock() {
+	e.startPlain(10 * time.Second)
+	e.begin()
+	e.must(syscall.Kill(e.DaemonPID(e.leader.ID), syscall.SIGSTOP)) // else it would release the lock before the partition
+	lock := fmt.Sprintf(`{"owner":%q,"member":"%x","from":"3.6","to":"3.7"}`, e.leader.ID, e.leader.Etcd.MemberID)
+	e.run("etcdctl put " + effects.UpgradeLockKey + " '" + lock + "'")
+	heal := cutOff(e.t, e.leader)
+	defer heal()
+	e.must(syscall.Kill(e.DaemonPID(e.leader.ID), syscall.SIGCONT))
+	e.judge(150 * time.Second)
+	addresses, err := net.DefaultResolver.LookupHost(e.ctx, e.Name())
+	if e.must(errors.Join(err, e.isShedding())); slices.Contains(addresses, e.leader.Address) {
+		e.t.Error("DNS still lists the member")
+	}
 }
 
 func (e *event) dies() {

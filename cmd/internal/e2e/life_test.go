@@ -266,7 +266,7 @@ func (l *life) loseEverything() {
 			return fmt.Errorf("the alarm for a restore does not fire, only %q", firing)
 		}
 		return fromLaptop(l.ctx, l.t, l.Rig, "events", 0,
-			fmt.Sprintf(`(?s)replaces cluster %016x, without the data of i-.* restored revision \d+, which was archived at .* clients can write again`, old))
+			fmt.Sprintf(`(?s)clients cannot write: no member serves, since .* replaces cluster %016x, without the data of i-.* restored revision \d+, which was archived at .* clients can write again`, old))
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
@@ -26,7 +27,9 @@ const (
 )
 
 // followed are the remedies that he can carry out, the most urgent first.
-var followed = []states.Action{states.Revive, states.Terminate, states.Approve, states.Recover, states.RestoreLatest, states.RestoreBackup, states.CheckOthers}
+var followed = []states.Action{
+	states.Revive, states.Terminate, states.Approve, states.Recover, states.RestoreLatest, states.RestoreBackup, states.CheckOthers, states.Return,
+}
 
 // OnCall is an operator who has been paged.
 type OnCall struct {
@@ -125,6 +128,8 @@ func (o *OnCall) follow(a advice) {
 	switch {
 	case a.Action == states.Revive, a.Action == states.Terminate:
 		o.repairOrTerminate(a.Instance)
+	case a.Action == states.Return:
+		o.returnOrTerminate(a.Instance)
 	case a.Action == states.Approve:
 		o.run(on, &world.Order{})
 	case serves: // the other remedies are for a cluster that does not
@@ -156,6 +161,19 @@ func (o *OnCall) repairOrTerminate(id string) {
 		return
 	}
 	o.terminate(id)
+}
+
+// returnOrTerminate takes an instance out of standby. One that was detached has a replacement.
+func (o *OnCall) returnOrTerminate(id string) {
+	w := o.world
+	in, _ := w.Cloud.Instance(id)
+	if in.Lifecycle == "Standby" {
+		_, _ = w.Cloud.AutoScaling(world.Operator).ExitStandby(context.Background(), &autoscaling.ExitStandbyInput{ // as in terminate
+			AutoScalingGroupName: &in.Group, InstanceIds: []string{id},
+		})
+	} else if n, healthy, _ := w.Served().Voters(); in.Lifecycle == "" && healthy == n {
+		o.terminate(id)
+	}
 }
 
 // terminate ignores errors: the instance can be in another state by now, and then he looks again.

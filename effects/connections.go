@@ -11,20 +11,20 @@ import (
 // A health check uses a connection that is open, and exempt from shedding. So it passes although etcd
 // is out of file descriptors, or a frozen daemon still sheds the clients.
 const (
-	connectEvery = 10 * time.Second
-	closedAfter  = 30 * time.Second // under load a single TLS handshake can time out
+	connectEvery  = 10 * time.Second
+	refusingAfter = 30 * time.Second // under load a single TLS handshake can time out
 )
 
-// refreshDoors has the leader connect to each healthy voter as a new client does.
-func (e *Effects) refreshDoors() {
+// refreshConnections has the leader connect to each healthy voter as a new client does.
+func (e *Effects) refreshConnections() {
 	if local := e.facts.Local(); e.Connect != nil && local.Serves() && local.Leader == local.MemberID {
-		e.refresh(&e.doors, connectEvery)
+		e.refresh(&e.connections, connectEvery)
 	} else {
-		e.closed = nil
+		e.refusing = nil
 	}
 }
 
-func (e *Effects) askDoors() task {
+func (e *Effects) askConnections() task {
 	at := e.Now()
 	var voters []states.Member
 	for _, m := range e.facts.Cluster.Members {
@@ -36,19 +36,19 @@ func (e *Effects) askDoors() task {
 		failed := make([]error, len(voters))
 		e.Parallel(len(voters), func(i int) { failed[i] = e.Connect(ctx, voters[i].ClientURL) })
 		return func() {
-			closed := map[uint64]unhealthy{}
+			refusing := map[uint64]unhealthy{}
 			for i := range voters {
 				if id := voters[i].ID; failed[i] != nil {
-					closed[id] = unhealthy{since: cmp.Or(e.closed[id].since, at), seen: at}
+					refusing[id] = unhealthy{since: cmp.Or(e.refusing[id].since, at), seen: at}
 				}
 			}
-			e.closed = closed
+			e.refusing = refusing
 		}, nil
 	}
 }
 
-// isClosed returns [states.Member.Closed].
-func (e *Effects) isClosed(member uint64) bool {
-	failing := e.closed[member]
-	return failing.seen.Sub(failing.since) >= closedAfter
+// refusesClients returns [states.Member.RefusesClients].
+func (e *Effects) refusesClients(member uint64) bool {
+	failing := e.refusing[member]
+	return failing.seen.Sub(failing.since) >= refusingAfter
 }

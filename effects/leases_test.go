@@ -10,7 +10,7 @@ import (
 )
 
 // A new leader renews all leases, which is no sign of life.
-func TestPulses_StaySilentThroughElection(t *testing.T) {
+func TestLeases_StaySilentThroughElection(t *testing.T) {
 	begin := time.Unix(1000, 0)
 	at := func(second int) time.Time { return begin.Add(time.Duration(second) * time.Second) }
 	e := New(Options{Now: time.Now})
@@ -34,14 +34,14 @@ func TestPulses_StaySilentThroughElection(t *testing.T) {
 			renewed[1] = at(step.renewed)
 		}
 		e.facts.Cluster.Local.Leader = step.leader
-		e.setPulses(at(step.now), []states.Member{{ID: 1, Health: step.health}, {ID: 3}}, renewed)
-		if got := e.facts.Pulses.Of; len(got) != 1 || !got[0].Last.Equal(at(step.want)) {
-			t.Fatalf("%s: %v, want one pulse at %v", step.what, got, at(step.want))
+		e.setLeases(at(step.now), []states.Member{{ID: 1, Health: step.health}, {ID: 3}}, renewed)
+		if got := e.facts.DaemonLeases.Of; len(got) != 1 || !got[0].Last.Equal(at(step.want)) {
+			t.Fatalf("%s: %v, want one lease at %v", step.what, got, at(step.want))
 		}
 	}
 }
 
-func TestDoors_AreClosedAfterFailingFor30Seconds(t *testing.T) {
+func TestConnections_AreClosedAfterFailingFor30Seconds(t *testing.T) {
 	now, failure := time.Unix(1000, 0), errors.New("reset")
 	var result error
 	e := New(Options{
@@ -54,9 +54,9 @@ func TestDoors_AreClosedAfterFailingFor30Seconds(t *testing.T) {
 		closed bool
 	}{{failure, false}, {nil, false}, {failure, false}, {failure, false}, {failure, false}, {failure, true}, {nil, false}} {
 		result, now = step.result, now.Add(connectEvery)
-		deliver, _ := e.askDoors()(t.Context())
+		deliver, _ := e.askConnections()(t.Context())
 		deliver()
-		if e.trackHealth(e.facts.Cluster.Members); e.facts.Cluster.Members[0].Closed != step.closed {
+		if e.trackHealth(e.facts.Cluster.Members); e.facts.Cluster.Members[0].RefusesClients != step.closed {
 			t.Errorf("attempt %d: closed is not %t", i, step.closed)
 		}
 	}

@@ -17,38 +17,38 @@ type Leases interface {
 	Age(ctx context.Context, endpoint string, id int64) (age time.Duration, exists bool, err error)
 }
 
-// pulseTTL is long, because only a lease that exists tells a silent daemon from one of an earlier
-// release. And under the alarm NOSPACE etcd grants none.
-const pulseTTL = time.Hour
+// daemonLeaseTTL is long, because only a lease that exists tells a silent daemon from one of an
+// earlier release. And under the alarm NOSPACE etcd grants none.
+const daemonLeaseTTL = time.Hour
 
-// pulseLease returns the ID of the lease of a member's daemon. It must be positive.
-func pulseLease(member uint64) int64 { return int64(member >> 1) } //nolint:gosec // it has 63 bits
+// daemonLease returns the ID of the lease of a member's daemon. It must be positive.
+func daemonLease(member uint64) int64 { return int64(member >> 1) } //nolint:gosec // it has 63 bits
 
-// refreshPulses runs only where the leadership can be moved.
-func (e *Effects) refreshPulses() {
+// refreshLeases runs only where the leadership can be moved.
+func (e *Effects) refreshLeases() {
 	if f := &e.facts; e.Leases != nil && f.Local().Serves() && f.Process.Minor.MovesLeader() {
-		e.refresh(&e.pulses, states.PulseEvery)
+		e.refresh(&e.leases, states.RenewEvery)
 	}
 }
 
-// askPulses renews the lease of this daemon, and reads those of the other voters.
-func (e *Effects) askPulses() task {
+// askLeases renews the lease of this daemon, and reads those of the other voters.
+func (e *Effects) askLeases() task {
 	f := &e.facts
 	at, endpoint, own := e.Now(), e.clientURL(f.Self.Address), f.Local().MemberID
 	others := slices.DeleteFunc(slices.Clone(f.Cluster.Members), func(m states.Member) bool { return m.ID == own || m.Learner || !m.Ours() })
 	return func(ctx context.Context) (func(), error) {
-		err := e.Leases.Renew(ctx, endpoint, pulseLease(own), pulseTTL)
+		err := e.Leases.Renew(ctx, endpoint, daemonLease(own), daemonLeaseTTL)
 		renewed := map[uint64]time.Time{}
 		for i := 0; err == nil && i < len(others); i++ {
 			var age time.Duration
 			var exists bool
-			if age, exists, err = e.Leases.Age(ctx, endpoint, pulseLease(others[i].ID)); exists {
+			if age, exists, err = e.Leases.Age(ctx, endpoint, daemonLease(others[i].ID)); exists {
 				renewed[others[i].ID] = at.Add(-age)
 			}
 		}
 		return func() {
-			if err == nil { // the source "etcd" reports the cause, and old pulses prove nothing
-				e.setPulses(at, others, renewed)
+			if err == nil { // the source "etcd" reports the cause, and old leases prove nothing
+				e.setLeases(at, others, renewed)
 			}
 		}, nil
 	}
@@ -63,14 +63,14 @@ type renewals struct {
 // leasePrecision allows for a TTL that is rounded to seconds, and for the time of the request.
 const leasePrecision = 3 * time.Second
 
-func (e *Effects) setPulses(at time.Time, members []states.Member, renewed map[uint64]time.Time) {
-	before, now := &e.facts.Pulses, states.Pulses{At: at}
+func (e *Effects) setLeases(at time.Time, members []states.Member, renewed map[uint64]time.Time) {
+	before, now := &e.facts.DaemonLeases, states.DaemonLeases{At: at}
 	leader := e.facts.Local().Leader
 	for i := range members {
 		m := &members[i]
 		last, exists := renewed[m.ID]
-		was := slices.IndexFunc(before.Of, func(p states.Pulse) bool { return p.Member == m.ID })
-		wasSilent := was >= 0 && before.At.Sub(before.Of[was].Last) > 2*states.PulseEvery
+		was := slices.IndexFunc(before.Of, func(p states.DaemonLease) bool { return p.Member == m.ID })
+		wasSilent := was >= 0 && before.At.Sub(before.Of[was].Last) > 2*states.RenewEvery
 		byDaemon := leader == e.renewals.leader && last.Sub(e.renewals.at[m.ID]) > leasePrecision
 		switch {
 		case !exists && was < 0:
@@ -80,7 +80,7 @@ func (e *Effects) setPulses(at time.Time, members []states.Member, renewed map[u
 		case !exists, wasSilent && !byDaemon, was >= 0 && last.Before(before.Of[was].Last):
 			last = before.Of[was].Last
 		}
-		now.Of = append(now.Of, states.Pulse{Member: m.ID, Last: last})
+		now.Of = append(now.Of, states.DaemonLease{Member: m.ID, Last: last})
 	}
-	e.facts.Pulses, e.renewals = now, renewals{leader, renewed}
+	e.facts.DaemonLeases, e.renewals = now, renewals{leader, renewed}
 }

@@ -13,8 +13,8 @@ const (
 	Age   Action = "Age"
 )
 
-// pulse is a lease without keys.
-type pulse struct {
+// daemonLease is a lease without keys.
+type daemonLease struct {
 	renewed time.Time
 	ttl     time.Duration
 }
@@ -24,11 +24,11 @@ func (n *Node) Leases() effects.Leases { return &client{node: n, trust: n.trust}
 
 // ageOf counts from the last election at most, because a new leader renews every lease.
 func (c *Cluster) ageOf(id int64) (age time.Duration, exists bool) {
-	p, exists := c.pulses[id]
+	p, exists := c.daemons[id]
 	now := c.world.Now()
 	age = min(now.Sub(p.renewed), now.Sub(c.led))
 	if exists && age > p.ttl {
-		delete(c.pulses, id)
+		delete(c.daemons, id)
 		return 0, false
 	}
 	return age, exists
@@ -44,10 +44,10 @@ func (c *client) Renew(_ context.Context, endpoint string, id int64, ttl time.Du
 		if err != nil {
 			return err
 		}
-		if cluster.pulses == nil {
-			cluster.pulses = map[int64]pulse{}
+		if cluster.daemons == nil {
+			cluster.daemons = map[int64]daemonLease{}
 		}
-		cluster.pulses[id] = pulse{cluster.world.Now(), ttl}
+		cluster.daemons[id] = daemonLease{cluster.world.Now(), ttl}
 		return nil
 	})
 }

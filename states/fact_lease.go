@@ -1,0 +1,18 @@
+package states
+
+import "time"
+
+// DaemonLeases is what etcd shows of the voters' daemons, each of which renews a lease.
+type DaemonLeases struct {
+	At time.Time     // when this daemon last renewed its own lease and read the others; zero if never
+	Of []DaemonLease // by member; it lacks daemons of earlier releases, which have no lease
+}
+
+// DaemonLease is the last sign of life of a member's daemon.
+type DaemonLease struct {
+	Member uint64
+	Last   time.Time
+}
+
+// RenewEvery is the time between two renewals.
+const RenewEvery = 10 * time.Second
