@@ -3,6 +3,7 @@ package effects
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,6 +58,8 @@ func (e *Effects) askGroup() task {
 		return func() {
 			if err == nil {
 				e.setGroup(q)
+			} else if errors.Is(err, errNoGroup) {
+				e.facts.Group.Detached = true
 			}
 			if q.hookRead { // also if EC2 does not answer: a launch or termination must not time out meanwhile
 				e.groupName = aws.ToString(q.group.AutoScalingGroupName)
@@ -187,6 +190,8 @@ func (e *Options) inAutoScaling(ctx context.Context, id string) (asgtypes.AutoSc
 	return asgtypes.AutoScalingInstanceDetails{}, nil
 }
 
+var errNoGroup = errors.New("in no auto-scaling group")
+
 // findGroup returns the name of the group that this instance is in.
 func (q *groupQuery) findGroup(ctx context.Context) (string, error) {
 	in, err := q.inAutoScaling(ctx, q.self)
@@ -196,7 +201,7 @@ func (q *groupQuery) findGroup(ctx context.Context) (string, error) {
 	if name := aws.ToString(in.AutoScalingGroupName); name != "" {
 		return name, nil
 	}
-	return "", fmt.Errorf("instance %s is in no auto-scaling group: launch it from one, or name one with --group", q.self)
+	return "", fmt.Errorf("instance %s is %w: launch it from one, or name one with --group", q.self, errNoGroup)
 }
 
 func (r *Region) readGroup(ctx context.Context, name string) (*asgtypes.AutoScalingGroup, error) {

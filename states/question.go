@@ -22,6 +22,7 @@ type memory struct {
 	forked   time.Time // when they proved to be; zero if they did not, and once the data is away
 	dropped  time.Time // the start of the last server that was stopped because its member was removed
 	unforced time.Time // the start of the last server that was shown not to be forced
+	ran      server    // the last one that ran on the data of a known cluster
 	led      time.Time // when the server last had a leader
 	disputed bool      // [turn.suspectsFork] was true when the server last showed its member list
 	expelled bool      // the last turn has reported a removal that is not confirmed
@@ -30,6 +31,12 @@ type memory struct {
 
 	withdrawal withdrawal
 	launches   launches
+}
+
+// server is one run of etcd.
+type server struct {
+	started time.Time
+	cluster uint64
 }
 
 // launches is what a leader has seen of instances that are no members, since the cluster last gained a voter.

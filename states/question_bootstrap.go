@@ -51,10 +51,12 @@ func (t *turn) bootstrapDue() (string, bool) {
 	}
 }
 
-// hasLostFirstStart reports whether the empty disk has had a server that may have voted. If the record
-// beside the data still exists, nothing was lost: the server ended before it had a log.
+// hasLostFirstStart reports whether the empty disk has had a server that may have voted in the claim's
+// cluster. If the record beside the data still exists, nothing was lost: the server ended before it had a log.
 func (t *turn) hasLostFirstStart() bool {
-	return !t.Process.Started.IsZero() && t.mayHaveVoted() && t.Disk.Name == ""
+	started, r := t.Process.Started, &t.Claim.Record
+	wasInAnother := t.ran.started.Equal(started) && r.Has(t.Self.ID) && !r.isOf(t.ran.cluster, t.PeerPort)
+	return !started.IsZero() && t.mayHaveVoted() && t.Disk.Name == "" && !wasInAnother
 }
 
 // blocksFounding reports whether this instance cannot start from the pending claim again, and the other

@@ -45,6 +45,10 @@ func (t *turn) bootstrap() verdict {
 		// This member may have voted. The other instances can form the cluster without it, and then it joins.
 		v.why = "the data of the first start is lost: joining once the other members have formed the cluster"
 		v.report(DataLost, v.why)
+		if t.blocksFounding() && t.Now.Sub(t.entered) > reportAfter {
+			text := "the other instances of the bootstrap claim are no majority without this one: terminate it, so that the group can start over"
+			v.advise(BootstrapStuck, text, Remedy{Terminate, t.Self.ID})
+		}
 	case lost && (t.Group.At.Before(t.Process.Exited) || t.silentPeer() != ""):
 		// The cluster may have grown while AWS did not answer, which also kept its claim open.
 		v.why = "the data of the first start is lost: looking for instances that have joined since"

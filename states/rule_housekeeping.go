@@ -35,6 +35,9 @@ func (t *turn) housekeep() verdict {
 		v.why = "leader: " + cmp.Or(t.releaseTerminatedLock(&v), t.removeTerminated(&v), "looking for the other voters that this member knew")
 		return v
 	}
+	if t.yieldsWithoutGroup(&v) {
+		return v
+	}
 	t.reportMembers(&v)
 	t.reportSlowDisks(&v)
 	if t.paused(&v) {
@@ -248,6 +251,20 @@ func (t *turn) movesLeaderOnWarning(v *verdict) bool {
 	v.why = fmt.Sprintf("leader: AWS will stop or terminate this instance: moving leadership to %s", to.Key())
 	v.commands = append(v.commands, MoveLeader{To: to.ID, At: e.Warned})
 	return true
+}
+
+// yieldsWithoutGroup moves the leadership away from a daemon that was restarted after its instance was
+// detached. It knows neither the cluster's name nor its instances, so it can do no housekeeping.
+func (t *turn) yieldsWithoutGroup(v *verdict) bool {
+	if !t.Group.Detached || t.Now.Sub(t.entered) < slow || t.Now.Sub(t.Upkeep.YieldedAt) < leadsFor || !t.Process.Minor.MovesLeader() {
+		return false
+	}
+	to := t.successor(t.Local().MemberID)
+	if to != nil {
+		v.why = "leader: this instance is in no auto-scaling group: moving leadership to " + to.Key()
+		v.commands = append(v.commands, MoveLeader{To: to.ID})
+	}
+	return to != nil
 }
 
 // leavesSlowDisk moves the leadership away from a slow disk. Every change waits for the disk of the

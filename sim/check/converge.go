@@ -242,7 +242,7 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 		return nil, ""
 	case replaces && left < states.Quorum(voters):
 		return hungMayBeMember, "the quorum is lost, and an instance hangs that its group takes for healthy"
-	case left < states.Quorum(voters):
+	case left < states.Quorum(voters) && !cluster.Undecided():
 		return majorityOfDataLost, fmt.Sprintf("faults left the data of %d of %d voters", left, voters)
 	case !cluster.HasQuorum() && slices.ContainsFunc(w.Running(), restsForced):
 		return majorityOfDataLost, "an operator has forced a member, whose server has ended while its former voters may return"

@@ -18,6 +18,7 @@ var plannedChanges = []string{"refresh", "refresh_slow_launches", "rolling_waiti
 type pager struct {
 	minutes  map[int][]Vitals
 	fired    map[string]bool
+	written  int64         // the last revision that a client has written
 	refusing time.Duration // for how long clients have been unable to write
 	degraded time.Duration // for how long a voter has been missing, while every daemon ran
 
@@ -70,9 +71,11 @@ func (p *pager) look(w *world.World) {
 	if cluster == nil {
 		return
 	}
-	if p.refusing += lookEvery; slices.ContainsFunc(w.Nodes, (*world.Node).Serves) && !cluster.Alarmed() {
+	served := slices.ContainsFunc(w.Nodes, (*world.Node).Serves) || cluster.AckedRevision() > p.written
+	if p.refusing += lookEvery; served && !cluster.Alarmed() {
 		p.refusing = 0
 	}
+	p.written = cluster.AckedRevision()
 	_, healthy, _ := cluster.Voters()
 	isSilent := func(n *world.Node) bool { return n.Daemon.Agent == nil || n.Daemon.Paused }
 	if p.degraded += lookEvery; healthy >= w.Desired() || slices.ContainsFunc(w.Running(), isSilent) {
