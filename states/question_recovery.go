@@ -98,9 +98,12 @@ func (t *turn) remnants() (list []Remnant) {
 		if m.Learner && !m.Started() { // it was only added, and has no data
 			continue
 		}
+		// This instance may have joined again, and its new member may not have received the data yet.
+		isHere := m.Key() == t.Self.ID
+		isFormer := isHere && t.Disk.Member != 0 && m.ID != t.Disk.Member
 		list = append(list, Remnant{
-			ClaimMember: ClaimMember{m.Key(), m.Address}, Votes: !m.Learner, Lost: t.Group.Terminated(m.Key()) == Yes,
-			Responds: m.Applied > 0 || m.Key() == t.Self.ID, Applied: m.Applied,
+			ClaimMember: ClaimMember{m.Key(), m.Address}, Votes: !m.Learner, Lost: isFormer || t.Group.Terminated(m.Key()) == Yes,
+			Responds: m.Applied > 0 || isHere && t.Disk.Joined, Applied: m.Applied,
 		})
 	}
 	for _, m := range t.Claim.Record.Members {

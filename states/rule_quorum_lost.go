@@ -75,6 +75,8 @@ func (t *turn) recoveryWaits() string {
 	case len(plan.Unknown) > 0:
 		other := slices.IndexFunc(plan.Unknown, func(id string) bool { return id != t.Self.ID }) // it is why this member is not chosen
 		return plan.Unknown[max(0, other)] + " does not answer, and may have later changes"
+	case plan.On.ID == "":
+		return "no member with data is left"
 	case plan.On.ID != t.Self.ID:
 		return "waiting for the instance with the newest data to do it"
 	case hasOthers && t.Process.Minor.Known() && t.Process.Minor.Less(comparesFrom):

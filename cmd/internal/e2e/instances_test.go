@@ -90,7 +90,7 @@ func (c oddInstance) cannotJoin(view *clusterview.View) {
 	c.must(c.Refresh(c.ctx, 100, 134))
 	c.await(func(*clusterview.View) error { return c.decided("no new instance has joined for more than 10 minutes") })
 	leader, _ := view.Leader()
-	c.must(surveySays(c.ctx, c.t, &leader, "launch_failing"))
+	c.must(surveySays(c.ctx, c.t, &leader, leader.ID+" reports: launch_failing"))
 	c.await(func(*clusterview.View) error {
 		if !slices.Contains(c.Firing(time.Now()), "standing-report") {
 			return errors.New("no alarm fires")
