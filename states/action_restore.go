@@ -2,6 +2,7 @@ package states
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -28,6 +29,8 @@ func (t *turn) restoreData(needs Needs) verdict {
 		if t.Now.Sub(t.entered) > restoreDelay {
 			v.advise(RestoreFailed, waits+": start its daemon, or terminate it", t.remedyOfBlockedRestore())
 		}
+	case t.claimMayBeStale():
+		v.why = "this instance has just left the cluster of the claim as replaced: waiting for a newer claim"
 	case t.awaitsDrain():
 		v.why = "waiting for the last changes to reach the archive"
 	default:
@@ -38,6 +41,18 @@ func (t *turn) restoreData(needs Needs) verdict {
 		v.commands = []Command{t.restoreFor(r)}
 	}
 	return v
+}
+
+// staleClaim is how long a read may still return a claim that was replaced. Route53 applies a change
+// to all its servers within about a minute.
+const staleClaim = 2 * time.Minute
+
+// claimMayBeStale reports whether an earlier read has shown the cluster of this claim as replaced. A
+// restore would bring that cluster back, with the IDs of a member that has already voted in it.
+func (t *turn) claimMayBeStale() bool {
+	return t.Now.Sub(t.Aside.Added) < staleClaim && slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool {
+		return d.Replaced && t.Claim.Record.forms(d.Cluster, t.PeerPort)
+	})
 }
 
 // remedyOfBlockedRestore names the instance that keeps a restore from starting.

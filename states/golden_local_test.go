@@ -28,6 +28,9 @@ func (d *goldenCase) disk(rest string) error {
 		case w == "aside":
 			disk.SetAside = true
 			d.o.Aside.Directories, d.o.Aside.Added = append(d.o.Aside.Directories, AsideData{Name: "old"}), d.o.Now
+		case w == "had-claimed": // its data of the claim's cluster was just set aside as replaced
+			had := AsideData{Name: "replaced", Kept: true, Replaced: true, Cluster: d.o.Claim.Record.Cluster(d.config.PeerTLS, d.config.PeerPort)}
+			d.o.Aside.Directories, d.o.Aside.Added = append(d.o.Aside.Directories, had), d.o.Now
 		case w == "comparing", w == "copying":
 			d.o.Aside.Reviewing, d.o.Aside.Comparing = true, w == "comparing"
 		case strings.HasPrefix(w, "kept="):

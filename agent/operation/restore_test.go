@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -120,6 +121,23 @@ func TestRestore_FailsIfAnotherReplacesIt(t *testing.T) {
 	d := newDesk(t)
 	d.stalled, d.sleeps = true, func() { d.overtake() }
 	d.expect(d.restore(d.file("one", true)), "another restore, on i-b, has replaced this one", 1)
+}
+
+func TestRestore_OutlastsStaleReadsOfTheClaim(t *testing.T) {
+	for stale, want := range map[time.Duration]string{time.Minute: "", 10 * time.Minute: "has replaced this one"} {
+		d := newDesk(t)
+		old, until := d.claim, d.now.Add(stale)
+		var mine states.ClaimRecord
+		d.stalled, d.sleeps = true, func() {
+			if d.claim.Token != old.Token {
+				mine = d.claim
+			}
+			if d.claim = old; d.now.After(until) {
+				d.claim, d.stalled, d.sleeps = mine, false, nil
+			}
+		}
+		d.expect(d.restore(d.file("one", true)), want, 1)
+	}
 }
 
 func TestRestore_ReplacesTheRunningClusterDespiteAnOldClaim(t *testing.T) {

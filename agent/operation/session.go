@@ -147,6 +147,7 @@ func (s *session) newToken(instance string) string {
 const (
 	pollInterval = 500 * time.Millisecond
 	claimRounds  = 4
+	staleRounds  = 240 // for so long, Route53 may answer with the claim that was replaced
 )
 
 // await returns when a condition holds for the cluster of the claim, or with an error when that
@@ -159,8 +160,11 @@ func (s *session) await(ctx context.Context, holds func() bool) error {
 			s.Person.Say("The daemons continue without this command. Run it again to resume.")
 			return ctx.Err()
 		}
-		if round%claimRounds == 0 && s.readClaim(ctx) == nil && s.claim.Token != mine.Token {
-			return s.refuseOvertaken()
+		if last := s.claim; round%claimRounds == 0 && s.readClaim(ctx) == nil && s.claim.Token != mine.Token {
+			if round > staleRounds || !slices.Contains(mine.Replaced, s.claimed()) {
+				return s.refuseOvertaken()
+			}
+			s.claim = last
 		}
 		if on := mine.Members[0].ID; round%(5*claimRounds) == 0 && s.claim.State == states.ClaimPending && s.hasEnded(ctx, on) {
 			return refuse(on+" was terminated before the new cluster had formed", checkStatus)
