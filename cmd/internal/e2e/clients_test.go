@@ -53,6 +53,7 @@ func TestClients(t *testing.T) {
 		{"certificate", (*event).renewsCertificate, false},
 		{"partition", (*event).isCutOff, false},
 		{"partition under the upgrade lock", (*event).isCutOffWithLock, true},
+		{"no new connections", (*event).acceptsNothing, true},
 		{"silent death", (*event).dies, false},
 		{"refresh", (*event).isRefreshed, true},
 		{"total loss", (*event).losesAll, true},
@@ -254,6 +255,27 @@ func (e *event) isCutOffWithLock() {
 	if e.must(errors.Join(err, e.isShedding())); slices.Contains(addresses, e.leader.Address) {
 		e.t.Error("DNS still lists the member")
 	}
+}
+
+// acceptsNothing keeps the open connections, on which every health check passes. An etcd that is out of
+// file descriptors behaves so until it exits, when it next lists its snapshots.
+func (e *event) acceptsNothing() {
+	e.startPlain(time.Second)
+	e.begin()
+	heal := firewall(e.t, "full", "ip daddr "+e.other.Address+" tcp dport 2379 tcp flags syn / syn,ack LOSE")
+	defer heal()
+	eventually(e.ctx, e.t, func() error {
+		addresses, err := net.DefaultResolver.LookupHost(e.ctx, e.Name())
+		if slices.Contains(addresses, e.other.Address) {
+			return errors.New("DNS still lists the member")
+		}
+		return err
+	})
+	if out, _ := e.on(e.leader, "status").CombinedOutput(); !strings.Contains(string(out), "accepts no new client connection") {
+		e.t.Errorf("status:\n%s", out)
+	}
+	heal()
+	e.judge(0)
 }
 
 func (e *event) dies() {

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
-	"golang.org/x/sys/unix"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
@@ -34,9 +32,8 @@ func TestInstances_AreRepairedOrReported(t *testing.T) {
 	var all sync.WaitGroup // they mostly wait, so they need not queue for a processor
 	defer all.Wait()
 	for name, do := range map[string]func(oddInstance, *clusterview.View){
-		"detached and stopped":    oddInstance.isDetachedAndStopped,
-		"unable to join":          oddInstance.cannotJoin,
-		"out of file descriptors": oddInstance.runsOutOfDescriptors,
+		"detached and stopped": oddInstance.isDetachedAndStopped,
+		"unable to join":       oddInstance.cannotJoin,
 	} {
 		all.Go(func() { t.Run(name, func(t *testing.T) { testOddInstance(t, do) }) })
 	}
@@ -99,21 +96,4 @@ func (c oddInstance) cannotJoin(view *clusterview.View) {
 	})
 	c.keyless.Store(false)
 	c.await(func(v *clusterview.View) error { return errors.Join(v.Settled(3), c.Refreshed(c.ctx)) })
-}
-
-func (c oddInstance) runsOutOfDescriptors(view *clusterview.View) {
-	exhausted, _ := view.Follower()
-	var before unix.Rlimit
-	pid := c.EtcdPID(exhausted.ID)
-	c.must(unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &before))
-	c.must(unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
-	c.await(func(*clusterview.View) error {
-		urls, err := c.ClientURLs(c.ctx)
-		if err == nil && len(urls) != 2 {
-			err = fmt.Errorf("DNS lists %v", urls)
-		}
-		return errors.Join(err, c.decided("accepts no new client connection"))
-	})
-	c.must(unix.Prlimit(pid, unix.RLIMIT_NOFILE, &before, nil))
-	c.await(func(v *clusterview.View) error { return v.Settled(3) })
 }
