@@ -35,7 +35,7 @@ func (t *turn) origin() origin {
 		return ofAnother
 	case d.Swapped || t.mayHaveTwin() || t.looksRestored() && t.Cluster.ID == d.Cluster && t.quorumBesides(t.Self.ID):
 		return swapped
-	case d.State == DiskMember && d.Cluster != 0 && (t.isRestoredTooLate() || c.Record.replaces(d.Cluster)):
+	case d.State == DiskMember && d.Cluster != 0 && (t.isRestoredTooLate() || t.joinedTooLate() || c.Record.replaces(d.Cluster)):
 		return replaced
 	case d.State == DiskBroken && t.Process.Running == No && t.isGivenUp():
 		return inTheWay
@@ -77,6 +77,14 @@ func (t *turn) isRestoredTooLate() bool {
 	}
 	claimed := c.Record.Cluster(t.PeerTLS, t.PeerPort)
 	return claimed != d.Cluster && claimed != t.Archive.Replaced
+}
+
+// joinedTooLate reports whether this instance never became a voter of its cluster, and another one has the
+// claim and a quorum. A claim does not list a cluster as replaced that it took for never formed.
+func (t *turn) joinedTooLate() bool {
+	d, c := &t.Disk, &t.Cluster
+	isOther := c.Known == Yes && c.ID != d.Cluster && t.Claim.Record.ClusterID == c.ID
+	return isOther && !d.Joined && !d.Restored && d.Name != "" && t.Claim.Record.IsAutomatic() && !t.Local().hasLeader()
 }
 
 // mayHaveTwin reports whether the data was copied from another instance, whose server may still run

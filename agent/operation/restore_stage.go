@@ -211,11 +211,16 @@ func (r *restoration) supersedes(ctx context.Context, p *Plan, data archiver.Dat
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
 	better, err := archiver.Supersedes(ctx, r.Archive, p.From.Cluster, data)
-	if err != nil {
+	switch {
+	case err != nil:
 		p.Missing = append(p.Missing, "the archive cannot be read, and may have later changes: "+err.Error())
-	} else if better == nil {
+	case better == nil:
 		if lacks := archiver.ForkWarning(ctx, r.Archive, p.From.Cluster, data); lacks != "" {
 			p.Missing, p.NeedsPerson = append(p.Missing, lacks), true
+		}
+	default:
+		if lacks := archiver.DropWarning(ctx, better, data); lacks != "" {
+			p.Missing = append(p.Missing, p.On.ID+" "+lacks)
 		}
 	}
 	return better

@@ -12,7 +12,7 @@ var errNotKept = errors.New("the data of this instance cannot be used")
 
 // kept returns the data that this instance has kept, unless the archive is the better source. Then
 // it returns the revision that the archive must reach.
-func (r *restorer) kept(ctx context.Context, cluster uint64) (data Database, least int64, err error) {
+func (r *restorer) kept(ctx context.Context, cluster uint64, instance string) (data Database, least int64, err error) {
 	data, err = r.ports.Data.Kept(cluster)
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", errNotKept, err)
@@ -31,6 +31,9 @@ func (r *restorer) kept(ctx context.Context, cluster uint64) (data Database, lea
 		return nil, 0, err
 	}
 	if better != nil {
+		if lacks := DropWarning(ctx, better, data); lacks != "" {
+			r.ports.Log.Error().Msg(instance + " " + lacks)
+		}
 		data.Close()
 		return nil, min(data.Revision(), better.Revision), nil
 	}
@@ -58,12 +61,36 @@ func Supersedes(ctx context.Context, store archive.Store, cluster uint64, data D
 	return last, nil
 }
 
+// forkable is the data of a member, which may have another history than the archive.
+type forkable interface {
+	IsForked(context.Context, *archive.Plan) (bool, error)
+}
+
+// DropWarning is the counterpart of [ForkWarning] for data that a plan supersedes. The sentence lacks
+// its subject, the instance.
+func DropWarning(ctx context.Context, better *archive.Plan, data Database) string {
+	member, isMember := data.(forkable)
+	if !isMember {
+		return ""
+	}
+	common, isForked := min(data.Revision(), better.Revision), false
+	plan, err := archive.NewPlan(ctx, better.Store, archive.Target{Folder: better.Folder, Revision: common})
+	if err == nil {
+		isForked, err = member.IsForked(ctx, plan)
+	}
+	switch {
+	case err != nil:
+		return fmt.Sprintf("may have writes that the archive lacks, because revision %d cannot be compared: %v", common, err)
+	case isForked:
+		return fmt.Sprintf("has other writes than the archive at revision %d, which stay only in its kept/ directory: they were acknowledged only if a member was forced", common)
+	}
+	return ""
+}
+
 // ForkWarning returns a sentence if data that the archive does not supersede has another history than
 // the archive; else nothing. A member that was forced reuses the revisions of the cluster it has left.
 func ForkWarning(ctx context.Context, store archive.Store, cluster uint64, data Database) string {
-	member, isMember := data.(interface {
-		IsForked(context.Context, *archive.Plan) (bool, error)
-	})
+	member, isMember := data.(forkable)
 	if !isMember {
 		return ""
 	}
