@@ -257,12 +257,14 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 // recoversByItself reports whether automatic recovery applies. It cannot compare several survivors
 // unless all respond on their client port, which a server does not that was started without a quorum.
 func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) bool {
-	isSilent := func(n *world.Node) bool {
-		id, _ := n.Etcd.MemberID()
-		return id == cluster.ID() && !n.Etcd.IsLeaderless()
+	silent := 0 // also of removed members: no survivor may have learned of the removal
+	for _, n := range c.world.Running() {
+		if id, _ := n.Etcd.MemberID(); id == cluster.ID() && !n.Etcd.IsLeaderless() {
+			silent++
+		}
 	}
 	isLost := r.left > 0 && r.left < states.Quorum(r.voters)
-	return c.world.Plan.Recover > 0 && isLost && (r.left == 1 || !slices.ContainsFunc(c.world.Running(), isSilent))
+	return c.world.Plan.Recover > 0 && isLost && (silent == 0 || r.left == 1 && silent == 1)
 }
 
 // awaitsRemoval reports whether an instance still has a voter that the cluster has dropped: its server
