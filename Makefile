@@ -416,7 +416,7 @@ screenshots: ## render docs/status.svg and docs/page.png (needs Chromium)
 # ARGS='--rounds 1 --only upgrade' prints a part of the table instead.
 .PHONY: bench
 bench: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## measure the daemon beside bare etcd, and write the table of docs/performance.md
-	$(DEV) bench $(or $(ARGS),--write docs/performance.md)
+	$(DEV) bench $(or $(ARGS),--rounds 3 --write docs/performance.md)
 
 # The same tests as in the gate, one at a time. Here they fail if they miss a documented duration.
 FIGURES := TestSecure_Running|TestLeadership_Moves|TestSlowDisk|TestDatabase_IsWritable|TestHung|TestMigrate_(In|Out)$$$$

@@ -125,7 +125,7 @@ result is more than a fifth worse than a figure in the manual.`,
 	flags := cmd.Flags()
 	c.add(flags)
 	c.addStack(flags)
-	config.AddSetting(flags, "rounds", &b.rounds, "3", config.ParseCount).Usage = "number of measurements of each figure"
+	config.AddSetting(flags, "rounds", &b.rounds, "5", config.ParseCount).Usage = "number of measurements of each figure"
 	config.AddSetting(flags, "only", &only, "", config.Optional(parseBenchPart)).Usage = "measure only this part: " + benchPartNames()
 	flags.Float64Var(&b.gib, "gib", 0, "load test: GiB of data in each cluster, up to 6; needs 10 times as much disk")
 	config.AddSetting(flags, "rest", &b.rest, "60s", config.ParseDuration).Usage = "how long to measure an idle daemon"
