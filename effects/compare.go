@@ -96,7 +96,7 @@ func (e *Effects) compareCopy(c states.CompareCopy) task {
 			rest = append(rest, m)
 		}
 	}
-	const slowestRead = 50 << 20 // bytes a second
+	const slowestRead = 500 << 20 // bytes a second: a cached file is hashed faster, and the transfer takes five times as long
 	revision, limit := local.Revision, min(compareTimeout, 5*time.Second+time.Duration(local.Database.Size/slowestRead)*time.Second)
 	return func(ctx context.Context) (func(), error) {
 		ask := func(members []states.Member) ([]states.MemberData, error) {

@@ -239,6 +239,9 @@ type CompareData struct{}
 // of all voters. It changes nothing.
 type CompareCopy struct{ With uint64 }
 
+// CacheDatabase starts to read the database of the own server into the page cache, unless that runs.
+type CacheDatabase struct{}
+
 // RaiseCorrupt raises the alarm CORRUPT. It can be repeated.
 type RaiseCorrupt struct{}
 
@@ -275,7 +278,7 @@ type RevokePeers struct{ Addresses []string }
 func Commands() []Command {
 	return []Command{
 		StartEtcd{}, StopEtcd{}, SetAsideData{}, ReviewData{}, NoteEarlierData{}, RecordJoined{}, UseKey{}, StartArchive{}, StopArchive{}, FinishArchive{}, VerifyArchive{}, RestoreData{},
-		ShedClients{}, AdmitClients{}, ConsultArchive{}, CompareCopy{}, RaiseCorrupt{},
+		ShedClients{}, AdmitClients{}, ConsultArchive{}, CompareCopy{}, CacheDatabase{}, RaiseCorrupt{},
 		HoldJoinLock{}, ReleaseJoinLock{}, AddMember{}, UpdateMember{}, PromoteMember{}, RemoveMember{}, MoveLeader{}, HoldUpgradeLock{}, ReleaseUpgradeLock{}, HaltUpgrade{}, StopForUpgrade{}, AdvanceLog{}, Compact{}, Defragment{}, Disarm{}, CompareData{}, RecordHistory{},
 		CreateClaim{}, UpdateClaim{}, PublishDNS{},
 		HookHeartbeat{}, CompleteHook{}, ReplaceInstance{},
@@ -297,6 +300,7 @@ func (StopArchive) Lane() Lane     { return LaneProcess }
 func (VerifyArchive) Lane() Lane   { return LaneProcess }
 func (FinishArchive) Lane() Lane   { return LaneProcess }
 func (ConsultArchive) Lane() Lane  { return LaneProcess }
+func (CacheDatabase) Lane() Lane   { return LaneProcess }
 func (RestoreData) Lane() Lane     { return LaneProcess }
 
 func (HoldJoinLock) Lane() Lane       { return LaneCluster }
@@ -399,6 +403,9 @@ func (c Disarm) String() string    { return "disarm the alarm " + c.Alarm }
 func (CompareData) String() string { return "compare the data of the members" }
 func (c CompareCopy) String() string {
 	return fmt.Sprintf("compare the data of this learner with that of member %x", c.With)
+}
+func (CacheDatabase) String() string {
+	return "read the database into memory, for the comparison with a learner"
 }
 func (RaiseCorrupt) String() string   { return "raise the alarm CORRUPT" }
 func (ConsultArchive) String() string { return "compare the data of the members with the archive" }

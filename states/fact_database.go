@@ -58,6 +58,7 @@ type Upkeep struct {
 	DisarmedAt     time.Time // when an alarm was last disarmed
 	YieldedAt      time.Time // when this member last moved its leadership, or tried to
 	Compared       Comparison
+	CachedAt       time.Time // when the last [CacheDatabase] began
 }
 
 // Comparison is what the databases of the voters contained when this daemon last compared them.

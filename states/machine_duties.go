@@ -22,6 +22,7 @@ var duties = []duty{
 	{(*turn).watchForks, []State{Discovering, Joining, Running, Upgrading, LeadingHousekeeping, Leaving}},
 	{(*turn).replaceUnhealthy, []State{LeadingHousekeeping, Leaving}},
 	{(*turn).takeLeadership, []State{Running}},
+	{(*turn).prepareComparison, []State{Running}},
 	{(*turn).clearWayToJoin, []State{Joining}},
 	{do: (*turn).keepArchive},
 	{(*turn).compact, []State{LeadingHousekeeping}},

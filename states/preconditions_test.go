@@ -57,6 +57,8 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case CompareCopy:
 		with, listed := o.Cluster.Member(c.With)
 		return unless(s == Joining && listed && !with.Learner && with.ID != o.Cluster.Local.Leader, "not joining, or not compared with a follower")
+	case CacheDatabase:
+		return unless(s == Running && slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Learner }), "not a follower, or no learner")
 	case RaiseCorrupt:
 		_, others := countData(o)
 		return unless(others > 0 && o.Cluster.Local.Alarm != "CORRUPT", "no voter has other data, or the alarm is raised")

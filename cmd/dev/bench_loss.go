@@ -49,7 +49,8 @@ func (c *benchCluster) lose(ctx context.Context, instance string) error {
 	})
 }
 
-// comparing returns for how long learners have compared their data with a voter's since a moment.
+// comparing returns for how long learners have compared their data with a voter's since a moment. It
+// counts until they are voters: a promotion that is decided still waits for a comparison that runs.
 func (c *benchCluster) comparing(since time.Time) (took time.Duration) {
 	isComparison := func(command string) bool {
 		return strings.HasPrefix(command, strings.TrimSuffix(states.CompareCopy{}.String(), "0"))
@@ -59,10 +60,11 @@ func (c *benchCluster) comparing(since time.Time) (took time.Duration) {
 		if d.At.Before(since) || d.Report != "" {
 			continue
 		}
-		if at, compares := began[d.Instance]; compares {
+		switch at, compares := began[d.Instance]; {
+		case compares && d.To != string(states.Joining):
 			took += d.At.Sub(at)
-		}
-		if delete(began, d.Instance); slices.ContainsFunc(d.Commands, isComparison) {
+			delete(began, d.Instance)
+		case !compares && slices.ContainsFunc(d.Commands, isComparison):
 			began[d.Instance] = d.At
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,6 +29,8 @@ import (
 
 // Dir is the directory of one member. Its methods may be called from any goroutine.
 type Dir struct {
+	caching atomic.Bool // see CacheDatabase
+
 	root string
 	etcd string // etcd's --data-dir: root/etcd, or root itself if another supervisor created it
 	now  func() time.Time
