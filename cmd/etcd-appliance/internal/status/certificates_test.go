@@ -38,7 +38,7 @@ func TestSurvey_ShowsExpiringCertificatesOfAllInstances(t *testing.T) {
 		{20, []string{"trusted-ca-file /etc/etcd/ca.pem (CN=authority) EXPIRED for 5s"}, []string{"has an expired certificate: CN=authority in /etc/etcd/ca.pem"}},
 	} {
 		at := noon.AddDate(0, 0, c.days)
-		if len(c.problems) > 0 {
+		if c.days > 0 {
 			at = at.Add(5 * time.Second)
 		}
 		status := func(o *states.Observation) *Status {
