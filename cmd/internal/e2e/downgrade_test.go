@@ -46,6 +46,17 @@ func TestDowngrade_FinishesAfterInstanceIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	order := orderOf(ctx, t, r, "3.6")
+	first, _ := r.Latest().Follower()
+	var held []string
+	for _, i := range r.Latest().InService() { // else a second member can follow before the termination, which ends the downgrade
+		if i.ID == first.ID {
+			continue
+		}
+		held = append(held, i.ID)
+		if err := r.WantOne(i.ID, "3.7"); err != nil {
+			t.Fatal(err)
+		}
+	}
 	shell(ctx, t, r, order)
 	victim := ""
 	if _, err := r.Wait(ctx, func(v *clusterview.View) error {
@@ -66,6 +77,13 @@ func TestDowngrade_FinishesAfterInstanceIsReplaced(t *testing.T) {
 	}
 	if err := r.Destroy(ctx, victim); err != nil {
 		t.Fatal(err)
+	}
+	for _, id := range held {
+		if id != victim {
+			if err := r.WantOne(id, "3.6"); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 	if _, err := r.Wait(ctx, func(*clusterview.View) error {
 		starts := map[string]int{}
