@@ -71,7 +71,7 @@ var actions = map[Code][]Action{
 	AuthorityFailing:     {Correct},
 	BootstrapBlocked:     {Investigate, CheckOthers, Correct, RestoreLatest, Terminate},
 	BootstrapStuck:       {Terminate},
-	ClaimConflict:        {Correct},
+	ClaimConflict:        {Correct, RestoreLatest},
 	ClusterNotFormed:     {Investigate},
 	CommandFailing:       {Investigate},
 	DaemonSilent:         {Revive},

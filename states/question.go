@@ -31,6 +31,7 @@ type memory struct {
 
 	withdrawal withdrawal
 	launches   launches
+	unapproved uint64 // the last cluster whose claim has asked for an approval
 }
 
 // server is one run of etcd.

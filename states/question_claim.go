@@ -31,6 +31,13 @@ func (t *turn) claimIsOutdated() bool {
 	return h.EndsWith(t.Cluster.ID) && (c.Damaged || old)
 }
 
+// claimPrecedesApproval reports whether the claim of an ancestor was put back while this cluster waited
+// for its approval. To replace that claim would approve the data.
+func (t *turn) claimPrecedesApproval() bool {
+	h := &t.Cluster.History
+	return t.unapproved == t.Cluster.ID && !h.EndsWith(t.Cluster.ID) && slices.Contains(h.Clusters, t.Claim.Record.ClusterID)
+}
+
 // lacksClaim reports whether somebody has deleted the claim of a cluster that served.
 func (t *turn) lacksClaim() bool { return t.Claim.Exists == No && t.publishedName() != "" }
 

@@ -157,7 +157,7 @@ func (p *player) waitWhole(limit time.Duration) error {
 			p.excused = excuse
 			return fmt.Errorf("excused: %s", excuse)
 		}
-		if w.Now-begun > 2*time.Minute && w.AwaitsApproval() { // stabilize pages an operator, and then demands a whole cluster
+		if w.Now-begun > 2*time.Minute && (w.AwaitsApproval() || p.hasLostApproval()) { // stabilize pages an operator, and then demands a whole cluster
 			return fmt.Errorf("the restored data awaits approval")
 		}
 		if w.Now-begun > limit {
@@ -165,6 +165,18 @@ func (p *player) waitWhole(limit time.Duration) error {
 		}
 	}
 	return w.Result.Violation
+}
+
+// hasLostApproval reports whether a daemon says that an old claim has replaced the one that awaited approval.
+func (p *player) hasLostApproval() bool {
+	for _, n := range p.world.Running() {
+		for _, r := range n.Daemon.Reported() {
+			if r.Code == states.ClaimConflict && r.Remedy().Action == states.RestoreLatest {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func readExpect(words []string) (step, error) {

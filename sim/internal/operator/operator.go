@@ -46,7 +46,8 @@ type OnCall struct {
 // advice is a remedy, and the instance whose daemon names it.
 type advice struct {
 	states.Remedy
-	from *world.Node
+	from       *world.Node
+	isConflict bool // a report of claim_conflict, which a cluster that serves can have
 }
 
 // Page calls an operator, who acts until he is dismissed.
@@ -92,7 +93,7 @@ func (o *OnCall) read() (due []advice) {
 	since := map[advice]time.Duration{}
 	for _, n := range o.world.Nodes {
 		for _, r := range shown(n) {
-			a := advice{r.Remedy(), n}
+			a := advice{r.Remedy(), n, r.Code == states.ClaimConflict}
 			first, seen := o.since[a]
 			if since[a] = o.world.Now; seen {
 				since[a] = first
@@ -132,7 +133,7 @@ func (o *OnCall) follow(a advice) {
 		o.returnOrTerminate(a.Instance)
 	case a.Action == states.Approve:
 		o.run(on, &world.Order{})
-	case serves: // the other remedies are for a cluster that does not
+	case serves && !a.isConflict: // the other remedies are for a cluster that does not
 	case a.Action == states.Recover, a.Action == states.CheckOthers:
 		o.run(on, &world.Order{Recover: true})
 	case a.Action == states.RestoreLatest:
@@ -149,7 +150,7 @@ func (o *OnCall) run(on *world.Node, order *world.Order) {
 	o.hands.Type(on, order, func(e *world.Errand) {
 		var refusal *operation.Refusal
 		if errors.As(e.Err, &refusal) && refusal.Next.Action != "" && on.On && !o.gone {
-			o.follow(advice{refusal.Next, on})
+			o.follow(advice{Remedy: refusal.Next, from: on})
 		}
 	})
 }
