@@ -31,7 +31,7 @@ func (e *Effects) refreshLeases() {
 	}
 }
 
-// askLeases renews the lease of this daemon, and reads those of the other voters.
+// askLeases renews this daemon's lease, and reads the other voters' leases.
 func (e *Effects) askLeases() task {
 	f := &e.facts
 	at, endpoint, own := e.Now(), e.clientURL(f.Self.Address), f.Local().MemberID

@@ -118,7 +118,7 @@ func (t *turn) looksRestored() bool {
 func (t *turn) isLastOfLostCluster() bool {
 	r, g := &t.Claim.Record, &t.Group
 	waited := g.Hook.Holds == Terminating && t.Now.Sub(later(g.Hook.Since, t.led)) >= leaveTimeout && g.Desired > 0
-	isNew := t.Disk.isNewlyRestored() // the terminated members are those of the cluster before it
+	isNew := t.Disk.isNewlyRestored() // the terminated members belong to the previous cluster
 	if !waited || isNew || t.Disk.State != DiskMember || t.OnTotalLoss != RestoreOnTotalLoss || !r.isOf(t.Disk.Cluster, t.PeerPort) || !t.quorumTerminated() {
 		return false
 	}

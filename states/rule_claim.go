@@ -70,8 +70,8 @@ func (t *turn) isAwaitedInVain() bool {
 // reviewDelay is how long restored data waits for its approval before that is reported.
 const reviewDelay = 10 * time.Minute
 
-// reportReview reports restored data that nobody approves: the operator may have lost his connection, and
-// the cluster has one member. Every daemon does, because that of the member may be leaving, or down.
+// reportReview reports restored data that stays unapproved: the operator may have been disconnected, and
+// the cluster has one member. Every daemon reports it, because the member's daemon may be leaving or down.
 func (t *turn) reportReview(v *verdict) {
 	if !t.Claim.Record.Restore.Review || t.Now.Sub(t.entered) <= reviewDelay || t.Restorer() == "" {
 		return

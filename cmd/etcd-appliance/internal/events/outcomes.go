@@ -38,7 +38,7 @@ func (r *Recorder) noteOutcomes(f *states.Observation, d *states.Decision) {
 		r.outage = time.Time{}
 	}
 	if f.Archive.Restored != 0 && f.Disk.Restored && f.Disk.Token != r.restored {
-		if !r.unserved && !r.outage.IsZero() { // after a total loss no member is left to tell it
+		if !r.unserved && !r.outage.IsZero() { // after a total loss no member is left to record it
 			r.add(f, Event{Time: r.outage, Kind: Cluster, What: "clients cannot write: no member serves, since this time or earlier"})
 		}
 		r.restored, r.unserved = f.Disk.Token, true
