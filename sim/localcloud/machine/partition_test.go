@@ -60,13 +60,17 @@ func cutsFromAWS(t *testing.T, c *cluster) {
 func refusesStranger(t *testing.T, c *cluster) {
 	m, other := c.follower(t), c.leader(t)
 	sh(t, m, "ip address add 10.0.9.9/16 dev eth0")
-	connects := func(from, port string) bool { // the server then rejects curl, which has no certificate
-		const try = "curl --insecure --silent --max-time 2 --write-out '%{time_connect}' "
-		return sh(t, m, try+"--interface "+from+" https://"+other.Address+":"+port+" || true") != "0.000000"
+	// Without TLS, because curl reports no connection time if the handshake fails.
+	connects := func(from, port string) bool {
+		const try = "curl --silent --output /dev/null --max-time 2 --write-out '%{time_connect}' "
+		return sh(t, m, try+"--interface "+from+" http://"+other.Address+":"+port+" || true") != "0.000000"
 	}
-	for _, port := range []string{"2380", "2381"} {
-		if !connects(m.Address, port) || !connects("10.0.9.9", "2379") || connects("10.0.9.9", port) {
-			t.Errorf("want connections of a member to port %s, and of another address to port 2379 only", port)
+	for port, isForClients := range map[string]bool{"2379": true, "2380": false, "2381": false} {
+		if !connects(m.Address, port) {
+			t.Errorf("a member cannot connect to port %s", port)
+		}
+		if got := connects("10.0.9.9", port); got != isForClients {
+			t.Errorf("another address connects to port %s: %t, want %t", port, got, isForClients)
 		}
 	}
 	sh(t, m, "ip address delete 10.0.9.9/16 dev eth0")

@@ -256,6 +256,7 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 			t.Errorf("bucket %q, archive %s", s.bucket, s.outputs["Archive"])
 		}
 		v.AuthorityKey, v.Login, v.Settings = "alias/etcd-releaseetcd", true, "HTTPS_PROXY=http://proxy:3128\nNO_PROXY=a,b"
+		v.StatusAddress = "0.0.0.0:2381"
 		s.check(t, v, "10.0.0.0/16", "10.9.0.0/16")
 		s.checkUserData(t, v)
 		if got := s.outputs["Endpoint"]; got != "https://releaseetcd.elephant.example.org:2379" {
@@ -274,7 +275,7 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 		v := fullValues
 		v.ClusterName, v.Group, v.HostedZoneID, v.Bucket, v.ArchiveURL = "secondetcd", "etcd-cluster-secondetcd", "Z0EXISTING", "", "s3://my-backups/secondetcd"
 		v.ActiveRegions, v.PeerSecurityGroup = "eu-central-1,eu-west-1", s.securityGroup
-		v.LogGroup, v.SignalStack, v.Login = "/etcd-appliance/secondetcd", "", true
+		v.LogGroup, v.SignalStack, v.Login, v.StatusAddress = "/etcd-appliance/secondetcd", "", true, "0.0.0.0:2381"
 		s.checkUserData(t, v)
 		checkPolicy(t, s.policy, v)
 	})
