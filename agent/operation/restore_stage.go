@@ -203,27 +203,21 @@ func (r *restoration) fetchKept(ctx context.Context, p *Plan) (*source, error) {
 	return s, nil
 }
 
-// supersedes is [archiver.Supersedes]. It notes in the plan if the archive cannot be read.
+// supersedes returns the archive if that is better than the data, and notes in the plan what the choice may lack.
 func (r *restoration) supersedes(ctx context.Context, p *Plan, data archiver.Database) *archive.Plan {
 	if r.Archive == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
-	better, err := archiver.Supersedes(ctx, r.Archive, p.From.Cluster, data)
-	switch {
-	case err != nil:
+	choice, err := archiver.Choose(ctx, r.Archive, p.From.Cluster, p.On.ID, data)
+	if err != nil {
 		p.Missing = append(p.Missing, "the archive cannot be read, and may have later changes: "+err.Error())
-	case better == nil:
-		if lacks := archiver.ForkWarning(ctx, r.Archive, p.From.Cluster, data); lacks != "" {
-			p.Missing, p.NeedsPerson = append(p.Missing, lacks), true
-		}
-	default:
-		if lacks := archiver.DropWarning(ctx, better, data); lacks != "" {
-			p.Missing = append(p.Missing, p.On.ID+" "+lacks)
-		}
 	}
-	return better
+	if choice.Lacks != "" {
+		p.Missing, p.NeedsPerson = append(p.Missing, choice.Lacks), p.NeedsPerson || choice.Archive == nil
+	}
+	return choice.Archive
 }
 
 // newestCopy returns the instance with the newest kept copy of a cluster, and the instances whose

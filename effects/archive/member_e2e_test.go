@@ -259,8 +259,8 @@ func TestMember_DivergesFromArchive(t *testing.T) {
 			if got, err := data.(memberData).IsForked(ctx, plan); err != nil || got != want {
 				t.Errorf("the end of revisions %d to %d: %t, want %t: %v", plan.Base.Revision, plan.Revision, got, want, err)
 			}
-			if got := archiver.DropWarning(ctx, plan, data); (got != "") != want || strings.Contains(got, "cannot be compared") {
-				t.Errorf("if revisions %d to %d replace it, this instance %q", plan.Base.Revision, plan.Revision, got)
+			if got := archiver.DropWarning(ctx, plan, "i-1", data); (got != "") != want || strings.Contains(got, "cannot be compared") {
+				t.Errorf("if revisions %d to %d replace it: %q", plan.Base.Revision, plan.Revision, got)
 			}
 		}
 	}

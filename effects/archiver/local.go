@@ -17,48 +17,54 @@ func (r *restorer) kept(ctx context.Context, cluster uint64, instance string) (d
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", errNotKept, err)
 	}
-	var better *archive.Plan
+	var choice Choice
 	if r.ports.Archived {
-		better, err = Supersedes(ctx, r.ports.Store, cluster, data)
-	}
-	if r.ports.Archived && better == nil && err == nil {
-		if lacks := ForkWarning(ctx, r.ports.Store, cluster, data); lacks != "" {
-			r.ports.Log.Error().Msg(lacks)
-		}
+		choice, err = Choose(ctx, r.ports.Store, cluster, instance, data)
 	}
 	if err != nil {
 		data.Close()
 		return nil, 0, err
 	}
-	if better != nil {
-		if lacks := DropWarning(ctx, better, data); lacks != "" {
-			r.ports.Log.Error().Msg(instance + " " + lacks)
-		}
+	if choice.Lacks != "" {
+		r.ports.Log.Error().Msg(choice.Lacks)
+	}
+	if choice.Archive != nil {
 		data.Close()
-		return nil, min(data.Revision(), better.Revision), nil
+		return nil, min(data.Revision(), choice.Archive.Revision), nil
 	}
 	r.ports.Log.Info().Int64("revision", data.Revision()).Msg("restoring the cluster from the data of this instance")
 	return data, data.Revision(), nil
 }
 
-// Supersedes returns the end of a cluster's archive if that has writes which a member's data lacks;
-// else nil. Lost members may have archived what this one had not received yet. And the log of a former
-// leader can end with entries that were never committed, where the archive has those that were.
-func Supersedes(ctx context.Context, store archive.Store, cluster uint64, data Database) (*archive.Plan, error) {
+// Choice is the better of two sources: the data of a member, and the archive of its cluster.
+type Choice struct {
+	Archive *archive.Plan // nil if the data is better
+	Lacks   string        // a sentence, if the other source has writes of another history
+}
+
+// Choose prefers the archive if that has writes which the data of an instance lacks. Lost members may
+// have archived what this one had not received yet. And the log of a former leader can end with entries
+// that were never committed, where the archive has those that were.
+func Choose(ctx context.Context, store archive.Store, cluster uint64, instance string, data Database) (Choice, error) {
 	last, err := LastPlan(ctx, store, cluster)
-	if err != nil || last == nil || last.Revision > data.Revision() {
-		return last, err
+	if err != nil || last == nil {
+		return Choice{}, err
 	}
-	log, hasLog := data.(interface {
-		Diverges(context.Context, *archive.Plan) (bool, error)
-	})
-	if !hasLog {
-		return nil, nil //nolint:nilnil // the data is the better source
+	isBetter := last.Revision > data.Revision()
+	if log, hasLog := data.(divergent); hasLog && !isBetter {
+		if isBetter, err = log.Diverges(ctx, last); err != nil {
+			return Choice{}, err
+		}
 	}
-	if diverges, err := log.Diverges(ctx, last); err != nil || !diverges {
-		return nil, err
+	if isBetter {
+		return Choice{last, DropWarning(ctx, last, instance, data)}, nil
 	}
-	return last, nil
+	return Choice{Lacks: forkWarning(ctx, last, data)}, nil
+}
+
+// divergent is data whose log may end with entries that the archive contradicts.
+type divergent interface {
+	Diverges(context.Context, *archive.Plan) (bool, error)
 }
 
 // forkable is the data of a member, which may have another history than the archive.
@@ -66,9 +72,9 @@ type forkable interface {
 	IsForked(context.Context, *archive.Plan) (bool, error)
 }
 
-// DropWarning is the counterpart of [ForkWarning] for data that a plan supersedes. The sentence lacks
-// its subject, the instance.
-func DropWarning(ctx context.Context, better *archive.Plan, data Database) string {
+// DropWarning returns a sentence if the data of an instance has another history than the plan that
+// replaces it; else nothing.
+func DropWarning(ctx context.Context, better *archive.Plan, instance string, data Database) string {
 	member, isMember := data.(forkable)
 	if !isMember {
 		return ""
@@ -80,26 +86,21 @@ func DropWarning(ctx context.Context, better *archive.Plan, data Database) strin
 	}
 	switch {
 	case err != nil:
-		return fmt.Sprintf("may have writes that the archive lacks, because revision %d cannot be compared: %v", common, err)
+		return fmt.Sprintf("%s may have writes that the archive lacks, because revision %d cannot be compared: %v", instance, common, err)
 	case isForked:
-		return fmt.Sprintf("has other writes than the archive at revision %d, which stay only in its kept/ directory: they were acknowledged only if a member was forced", common)
+		return fmt.Sprintf("%s has other writes than the archive at revision %d, which stay only in its kept/ directory: they were acknowledged only if a member was forced", instance, common)
 	}
 	return ""
 }
 
-// ForkWarning returns a sentence if data that the archive does not supersede has another history than
-// the archive; else nothing. A member that was forced reuses the revisions of the cluster it has left.
-func ForkWarning(ctx context.Context, store archive.Store, cluster uint64, data Database) string {
+// forkWarning returns a sentence if data has another history than the archive that it replaces; else
+// nothing. A member that was forced reuses the revisions of the cluster it has left.
+func forkWarning(ctx context.Context, last *archive.Plan, data Database) string {
 	member, isMember := data.(forkable)
 	if !isMember {
 		return ""
 	}
-	last, err := LastPlan(ctx, store, cluster)
-	isForked := false
-	if err == nil && last != nil && last.Revision <= data.Revision() {
-		isForked, err = member.IsForked(ctx, last)
-	}
-	switch {
+	switch isForked, err := member.IsForked(ctx, last); {
 	case err != nil:
 		return "the archive cannot be compared with this data, and may have other writes: " + err.Error()
 	case isForked:

@@ -21,7 +21,7 @@ func (s snapshots) Folders(context.Context) (list []string, err error) {
 	for _, name := range s.names {
 		list = append(list, strings.Split(name, "/")[1])
 	}
-	return list, nil
+	return slices.Compact(list), nil
 }
 
 func (s snapshots) List(_ context.Context, prefix, _, _ string) (list []archive.Object, err error) {
