@@ -79,6 +79,7 @@ type daemon struct {
 type instance struct {
 	stopped    bool          // its daemon stopped its server for an upgrade, and it has not served since
 	joins      bool          // its daemon has requested a member
+	released   bool          // its daemon has completed the termination
 	healthy    bool          // its member was healthy at the last event
 	since      time.Duration // when that changed
 	idleSince  time.Duration // since when its server runs and does nothing for its cluster; zero if it does

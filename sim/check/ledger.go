@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -81,7 +82,7 @@ func (c *Checker) keepsEveryWrite() error {
 // keepsLastCopy is S12 before a deletion: what faults have destroyed until now must not excuse it.
 func keepsLastCopy(c *Command) error {
 	if c.name != forgetAside {
-		return nil
+		return releasesNoLastCopy(c)
 	}
 	return c.daemon.check.keepsEveryWrite()
 }
@@ -93,6 +94,30 @@ func keptLastCopy(c *Command) error {
 	}
 	if lost, newest := c.daemon.check.writeOff(); lost > 0 {
 		return fmt.Errorf("%s deletes the last copy of %d acknowledged writes, up to number %d", c.daemon.node, lost, newest)
+	}
+	return nil
+}
+
+// releasesNoLastCopy is S12 before a daemon lets its instance end. The termination that follows is
+// then no fault. Instances that were released before end too, so their copies do not count.
+func releasesNoLastCopy(c *Command) error {
+	if c.hook != world.TerminatingHook {
+		return nil
+	}
+	d, book := c.daemon, &c.daemon.world.Ledger
+	copies := d.check.copies()
+	for _, own := range copies {
+		remains := func(other dataCopy) bool {
+			return other.node != d.node && (other.node == nil || !d.check.instance(other.node).released) && book.Contains(other.head, own.head)
+		}
+		if own.node != d.node || own.head == 0 || slices.ContainsFunc(copies, remains) {
+			continue
+		}
+		excused := d.excuses(nowhereToCopy, d.world.Plan.Archive == 0) || d.excuses(noTimeToArchive, d.isOutOfTime()) ||
+			d.excuses(operatorGaveUpWrites, d.world.History.Confirmed[book.Cluster(own.head)])
+		if !excused {
+			return fmt.Errorf("%s completes the termination, but only %s has the acknowledged write %d", d.node, own, own.head)
+		}
 	}
 	return nil
 }
@@ -121,18 +146,34 @@ func reportsMissingWrites(q *Quiet) error {
 
 // reports reports whether a daemon's last decision has a report that leads an operator to a copy.
 func (q *Quiet) reports(d dataCopy) bool {
-	codes := []states.Code{states.DataKept}
-	if d.node != nil && d.place == etcdfake.InUse {
-		codes = []states.Code{states.DataSwapped, states.ForeignData, states.RemovalNotConfirmed, states.DataUnreadable, states.QuorumLost}
-	}
+	inUse := []states.Code{states.DataSwapped, states.ForeignData, states.RemovalNotConfirmed, states.DataUnreadable, states.QuorumLost}
 	isHistory := q.check.archived.folders[d.object] != nil // a copy of an instance's data needs data_kept
 	return slices.ContainsFunc(q.world.Running(), func(n *world.Node) bool {
 		return slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool {
 			names := func(place string) bool { return r.Code == states.DataSwapped && strings.Contains(r.Text, place) }
-			if d.node != nil && d.node != n {
+			switch {
+			case d.node != nil && d.node != n:
 				return d.node.Hung && names(d.node.ID)
+			case d.node != nil && d.place == etcdfake.InUse:
+				return slices.Contains(inUse, r.Code)
 			}
-			return slices.Contains(codes, r.Code) || isHistory && names("the archive")
+			advises := func(name string) bool { return strings.HasSuffix(r.Text, "kept diff "+name) }
+			return r.Code == states.DataKept && slices.ContainsFunc(d.names(), advises) || isHistory && names("the archive")
 		})
 	})
+}
+
+// names returns the names by which kept diff finds a copy that no server runs on.
+func (d dataCopy) names() (names []string) {
+	if d.node == nil {
+		name, _, _ := strings.Cut(path.Base(d.object), ".tar.zst")
+		return []string{name}
+	}
+	list, _ := d.node.Etcd.ListAside() // the fake never fails
+	for _, aside := range list {
+		if c, _ := d.node.Etcd.ContentAside(aside.Name); ledger.Parse(c.V2) == d.head || ledger.Parse(c.V3) == d.head {
+			names = append(names, aside.Name)
+		}
+	}
+	return names
 }

@@ -303,6 +303,7 @@ func (p checkedGroup) CompleteLifecycleAction(ctx context.Context, in *autoscali
 	switch {
 	case err != nil:
 	case c.hook == world.TerminatingHook:
+		d.seen.released = true
 		d.world.Reached(result.EndCompleted)
 	case c.outcome == "CONTINUE": // a launch is abandoned too rarely for a goal
 		d.world.Reached(result.LaunchCompleted)
