@@ -198,8 +198,8 @@ func (d *desk) Check() error                                       { return d.to
 func (d *desk) Kept(uint64) (archiver.Database, error)  { return deskData{d, 116}, nil }
 func (d *desk) Aside(uint64) (archiver.Database, error) { return deskData{d, 100}, nil }
 
-func (*desk) Build(context.Context, *archive.Plan, archive.Progress) (archiver.Database, error) {
-	return nil, errors.ErrUnsupported
+func (d *desk) Build(_ context.Context, p *archive.Plan, _ archive.Progress) (archiver.Database, error) {
+	return deskData{d, p.Revision}, nil
 }
 
 func (d *desk) Say(line string)             { fmt.Fprintln(&d.said, line) }
@@ -235,3 +235,26 @@ func (s deskData) Place(_ context.Context, _ int64, start states.StartEtcd) erro
 type downStore struct{ archive.Store }
 
 func (downStore) Folders(context.Context) ([]string, error) { return nil, errDown }
+
+// snapshotStore is an archive that has the name of one full snapshot for each of some clusters.
+type snapshotStore struct {
+	archive.Store
+	clusters []uint64
+}
+
+func (s *snapshotStore) Folders(context.Context) (list []string, err error) {
+	for _, cluster := range s.clusters {
+		list = append(list, archive.ClusterID(cluster))
+	}
+	return list, nil
+}
+
+func (s *snapshotStore) List(_ context.Context, prefix, _, _ string) (list []archive.Object, err error) {
+	for i, cluster := range s.clusters {
+		name := fmt.Sprintf("snapshot/%s/%020d-2001090%dT000000Z.db.zst", archive.ClusterID(cluster), 100+i, 1+i)
+		if strings.HasPrefix(name, prefix) {
+			list = append(list, archive.Object{Name: name})
+		}
+	}
+	return list, nil
+}

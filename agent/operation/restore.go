@@ -78,6 +78,8 @@ type restoration struct {
 	// What is replaced.
 	old     uint64
 	members []states.ClaimMember
+
+	isOldUnarchived bool // so the source is an earlier cluster
 }
 
 // observe reads the status of the daemon, and the claim.
@@ -131,9 +133,30 @@ func (r *restoration) resumes() bool {
 	return r.isRestoring() && r.claim.Has(r.daemon.Self.ID) && r.repeats() && !r.request.Again
 }
 
-// recheck returns an error if the running cluster has passed the first revision of the staged one, so
-// that watches would miss changes. That takes a recent restore and a long wait at the prompt.
+// recheck returns an error if the plan would lose more than it had to when it was made.
 func (r *restoration) recheck(ctx context.Context, p *Plan) error {
+	if err := r.recheckSource(ctx); err != nil {
+		return err
+	}
+	return r.recheckRevision(ctx, p)
+}
+
+// recheckSource returns an error if the source is no longer the newest. Another operator's restore can
+// finish, and serve clients, while this one is staged.
+func (r *restoration) recheckSource(ctx context.Context) error {
+	if !r.isOldUnarchived {
+		return nil
+	}
+	last, err := archiver.LastArchived(ctx, r.Archive, r.old)
+	if last > 0 {
+		return refuse(fmt.Sprintf("cluster %016x was archived in the meantime, and has newer data than the plan", r.old), runAgain)
+	}
+	return err
+}
+
+// recheckRevision returns an error if the running cluster has passed the first revision of the staged one, so
+// that watches would miss changes. That takes a recent restore and a long wait at the prompt.
+func (r *restoration) recheckRevision(ctx context.Context, p *Plan) error {
 	live := r.Host.Live()
 	if live == nil || r.yes {
 		return nil

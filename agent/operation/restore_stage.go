@@ -153,6 +153,7 @@ func (r *restoration) fetchOwn(ctx context.Context, p *Plan) (*source, error) {
 	}
 	s, err := r.build(ctx, p, r.Archive, preferred)
 	if errors.Is(err, archive.ErrEmpty) && preferred.Cluster != target.Cluster {
+		r.isOldUnarchived = target.Revision == 0
 		s, err = r.build(ctx, p, r.Archive, target)
 	}
 	if err != nil {

@@ -177,6 +177,17 @@ func TestRestore_ChangesNothing(t *testing.T) {
 	}
 }
 
+// A cluster that was just restored has no snapshot, so the newest data is that of its predecessor.
+func TestRestore_RechecksWhichDataIsTheNewest(t *testing.T) {
+	const predecessor = 0x0e
+	for want, meanwhile := range map[string][]uint64{"": {predecessor}, "was archived in the meantime": {predecessor, oldCluster}} {
+		d, store := newDesk(t), &snapshotStore{clusters: []uint64{predecessor}}
+		d.archive = store
+		d.answers = []func() bool{func() bool { store.clusters = meanwhile; return true }, agree}
+		d.expect(d.restore(RestoreRequest{}), want, 2-len(meanwhile))
+	}
+}
+
 func TestRestore_NamesABackupIfThereIsNoArchive(t *testing.T) {
 	var refusal *Refusal
 	if err := newDesk(t).restore(RestoreRequest{}); !errors.As(err, &refusal) || refusal.Next.Action != states.RestoreBackup {
