@@ -41,6 +41,7 @@ type cluster struct {
 	stack      *stack.Stack
 	groups     map[string]string // names by region
 	tls        *tls.Config       // nil for plain HTTP
+	hasImage   bool
 }
 
 // testCase receives a healthy cluster, and must leave a healthy cluster.
@@ -51,7 +52,7 @@ type testCase struct {
 
 // TestCluster checks that a cluster survives failures of its machines.
 func TestCluster(t *testing.T) {
-	runCases(t, map[string]string{"EtcdVersion": "3.6"}, slices.Concat(daemonCases, powerCases, diskCases, partitionCases, replaceCases)...)
+	runCases(t, map[string]string{"EtcdVersion": "3.6"}, slices.Concat(refreshCases, daemonCases, powerCases, diskCases, partitionCases, replaceCases)...)
 }
 
 // runCases forms a cluster and runs the cases on it, one after the other. If a case leaves it broken, the next one gets a new cluster.

@@ -10,7 +10,6 @@ import (
 
 // daemonCases end the daemon or etcd. systemd restarts the daemon, and the daemon adopts a running etcd.
 var daemonCases = []testCase{
-	{"changes are archived", archives},
 	// A Go program exits with status 2 after a panic, a fatal error or SIGABRT (runtime/panic.go).
 	{"daemon aborts", func(t *testing.T, c *cluster) { restarts(t, c, "ABRT") }},
 	{"daemon is killed", func(t *testing.T, c *cluster) { restarts(t, c, "KILL") }},

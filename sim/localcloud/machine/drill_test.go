@@ -53,11 +53,11 @@ func (c *cluster) operate(t *testing.T, args string, code int, patterns ...strin
 
 func (c *cluster) firing(at time.Time) []string { return cloud.Firing(region, c.group()+"-", at) }
 
-// staysSilent checks the alarms for each minute that has started since a time. The one for a restore may fire.
+// staysSilent checks the alarms for each minute that has started since a time.
 func (c *cluster) staysSilent(t *testing.T, since time.Time) {
 	t.Helper()
 	for at := since.Add(time.Minute); time.Until(at) < time.Minute; at = at.Add(time.Minute) {
-		if names := slices.DeleteFunc(c.firing(at), func(name string) bool { return name == "restored" }); len(names) > 0 {
+		if names := c.firing(at); len(names) > 0 {
 			t.Errorf("%s fire after %s", names, at.Sub(since))
 		}
 	}

@@ -20,6 +20,11 @@ import (
 var replaceCases = []testCase{
 	{"leader is replaced by an instance from a machine image, and the release upgraded", upgradesRelease},
 	{"group is scaled to zero and back", scalesToZero},
+}
+
+// refreshCases must come before any fault. An alarm looks back ten minutes, and rightly fires after that many minutes of faults.
+var refreshCases = []testCase{
+	{"changes are archived", archives},
 	{"instance refresh to the next minor", refreshes},
 }
 
@@ -49,6 +54,10 @@ func replacesLeader(t *testing.T, c *cluster) {
 // buildImage builds the machine image of the recipe for Packer, from which the group launches its next instances.
 func buildImage(t *testing.T, c *cluster) {
 	t.Helper()
+	if c.hasImage {
+		return
+	}
+	c.hasImage = true
 	recipe, err := exec.Command(product, "template", "packer").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -96,6 +105,7 @@ func scalesToZero(t *testing.T, c *cluster) {
 
 // refreshes changes EtcdVersion of the stack, which starts an instance refresh with a new launch template.
 func refreshes(t *testing.T, c *cluster) {
+	buildImage(t, c) // an instance that installs the release itself takes twice as long
 	before, begun := c.Latest().InService(), time.Now()
 	if err := c.stack.Update(t.Context(), map[string]string{"EtcdVersion": "3.7"}); err != nil {
 		t.Fatal(err)
