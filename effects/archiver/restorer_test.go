@@ -116,17 +116,19 @@ func TestRestore_FallsBackToStagedData(t *testing.T) {
 	for name, test := range map[string]struct {
 		revision int64
 		store    snapshots
+		later    int64 // what the staged data has more than the archive
 		want     string
 	}{
-		"a fixed revision":                {1, archived, "staged"},
-		"the newest":                      {0, archived, archive.ClusterID(7)},
-		"the newest, and no archive left": {0, snapshots{}, "staged"},
+		"a fixed revision":                      {1, archived, 0, "staged"},
+		"the newest":                            {0, archived, 0, archive.ClusterID(7)},
+		"the newest, and no archive left":       {0, snapshots{}, 0, "staged"},
+		"the newest, and its end damaged since": {0, archived, 12, "staged"},
 	} {
 		bench := &bench{now: time.Unix(1e9, 0)}
 		p, data := bench.ports(), &histories{}
 		p.Store, p.Data = test.store, data
 		p.Servers = func() ([]states.MinorVersion, error) { return []states.MinorVersion{{Major: 3, Minor: 7}}, nil }
-		p.Staged = func(string) Database { return &built{placed: func() { data.placed = "staged" }} }
+		p.Staged = func(string) Database { return &built{later: test.later, placed: func() { data.placed = "staged" }} }
 		New(p).Restore(states.RestoreData{Clusters: []uint64{7}, Revision: test.revision})
 		if bench.run(); data.placed != test.want {
 			t.Errorf("%s: it has restored %q", name, data.placed)

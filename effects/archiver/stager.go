@@ -18,7 +18,7 @@ func Stage(ctx context.Context, p Ports, c states.RestoreData, progress archive.
 func StageRevision(ctx context.Context, p Ports, c states.RestoreData, progress archive.Progress) (int64, error) {
 	p.Data, p.Others = p.Staging(c.Token), nil
 	r := &restorer{ports: &p, watcher: progress}
-	err := r.rebuild(ctx, c)
+	err := r.rebuild(ctx, c, 0)
 	return r.placed, err
 }
 
