@@ -257,14 +257,14 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 // recoversByItself reports whether automatic recovery applies. It cannot compare several survivors
 // unless all respond on their client port, which a server does not that was started without a quorum.
 func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) bool {
-	silent := 0 // also of removed members: no survivor may have learned of the removal
+	silent, isVoter := 0, false // also of removed members: no survivor may have learned of the removal
 	for _, n := range c.world.Running() {
-		if id, _ := n.Etcd.MemberID(); id == cluster.ID() && !n.Etcd.IsLeaderless() {
-			silent++
+		if id, member := n.Etcd.MemberID(); id == cluster.ID() && !n.Etcd.IsLeaderless() {
+			silent, isVoter = silent+1, cluster.IsVoter(member)
 		}
 	}
 	isLost := r.left > 0 && r.left < states.Quorum(r.voters)
-	return c.world.Plan.Recover > 0 && isLost && (silent == 0 || r.left == 1 && silent == 1)
+	return c.world.Plan.Recover > 0 && isLost && (silent == 0 || r.left == 1 && silent == 1 && isVoter)
 }
 
 // awaitsRemoval reports whether an instance still has a voter that the cluster has dropped: its server

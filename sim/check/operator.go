@@ -125,6 +125,8 @@ func (c *Checker) isChosen(r world.Restored) bool {
 		switch {
 		case e.Backup != nil && e.Backup.Cluster == r.Cluster && e.Backup.Revision == r.Revision:
 			return true
+		case p.Token == r.Token && !e.Request.Target.Time.IsZero() && p.Revision == r.Revision: // an earlier history has no ID for the claim
+			return true
 		case p.From.Cluster == r.Cluster && (p.From.Revision == r.Revision || len(p.Missing) > 0 && r.Revision >= p.Revision):
 			return true
 		}
