@@ -149,7 +149,23 @@ func (t *turn) savesAside() bool {
 // it is copied to the archive: no cluster continues it, or an operator has given it up.
 func (t *turn) mustSetAside() bool {
 	o := t.origin()
-	return (o.isObsolete() || o != continues && t.isGivenUp()) && !t.archivesLast() && t.hasTimeToSave(t.Process.Exited)
+	isLeftOver := o.isObsolete() || o != continues && t.isGivenUp() || t.mayHaveOwnWrites() && !t.awaitsRestart()
+	return isLeftOver && !t.archivesLast() && t.hasTimeToSave(t.Process.Exited)
+}
+
+// mayHaveOwnWrites reports whether the archive should get a copy of the data, because nothing shows that
+// the cluster has its writes. The member list of a last voter looks the same as a forced one, so a
+// removal that this daemon has requested is no such sign.
+func (t *turn) mayHaveOwnWrites() bool {
+	isDropped := t.Disk.Joined && t.removed() == Yes && !t.isContinued() && !t.resigned
+	return t.Archive.Configured && t.Disk.State == DiskMember && !t.hasLeft() && (t.origin() != continues || isDropped)
+}
+
+// awaitsRestart reports whether the server of a terminating instance may still run again. Data that
+// does not continue the history can come to do so, but only while no cluster serves.
+func (t *turn) awaitsRestart() bool {
+	serves := t.Cluster.Known == Yes && t.Cluster.At.After(t.Process.Exited)
+	return t.mustRestart() && (t.origin() == continues || !serves && t.Now.Sub(t.entered) < leaveTimeout/2)
 }
 
 // hasTimeToSave reports whether a terminating instance may still wait for a step that was possible

@@ -14,6 +14,11 @@ func (t *turn) leave() verdict {
 	switch {
 	case p.Running == Unknown:
 		return verdict{why: "checking the etcd process"}
+	case p.Running == No && t.mustSetAside() && t.origin() == continues:
+		return verdict{
+			why:      "member was removed from the cluster, and may have later writes: setting its data aside",
+			commands: []Command{SetAsideData{Why: OwnWrites, Keep: true}},
+		}
 	case p.Running == No && t.mustSetAside():
 		return t.discoverStray(t.origin())
 	case p.Running == No && t.hasOnlyCopy() && t.hasTimeToRestore():
@@ -58,7 +63,7 @@ func (t *turn) leave() verdict {
 
 // recordLeft records that this member has left, because the next daemon may find no member to ask.
 func (t *turn) recordLeft() []Command {
-	if t.Ending.Terminating != Yes || !t.Disk.Joined || !t.isReleased() || t.hasLeft() {
+	if t.Ending.Terminating != Yes || !t.Disk.Joined || !t.isReleased() || t.hasLeft() || t.mayHaveOwnWrites() {
 		return nil
 	}
 	return []Command{RecordJoined{votersToRecord(t.Cluster.Members).String()}}
@@ -142,7 +147,7 @@ func (t *turn) handOver() (verdict, bool) {
 		// The next leader is leaving too. If it got the leadership earlier, it would give it back meanwhile, again and again.
 		return t.moveLeadership(v, next), true
 	default:
-		v.why = "instance is being terminated: removing its member"
+		v.why, v.resigned = "instance is being terminated: removing its member", true
 		v.commands = append(v.commands, RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated"})
 		return v, true
 	}
