@@ -275,7 +275,11 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 	case read && !t.published(t.Self.Address): // the leader may have withdrawn it just now
 		v.withdrawal.done = cmp.Or(t.withdrawal.done, t.Now)
 		v.why = fmt.Sprintf("instance is being terminated: serving until DNS answers of the last %s have expired", lifetime)
-		return t.Now.Sub(v.withdrawal.done) < lifetime
+		left := lifetime - t.Now.Sub(v.withdrawal.done)
+		if left > slow { // each look costs every member a quorum read, and many can leave at once
+			v.needs.Cluster = restCluster
+		}
+		return left > 0
 	case t.hasTriedDNSSince(v.withdrawal.began.Add(lifetime + time.Minute)):
 		return false
 	case read:
