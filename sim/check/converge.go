@@ -232,7 +232,8 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	if restores && left == 0 && r.unhealthy < states.Quorum(voters) { // a restore does not wait for these
 		alive -= r.unhealthy + r.empty
 	}
-	replaces := left == 0 && alive == 0 && renews || left == alive-r.added && c.recoversByItself(cluster, r)
+	_, recovers := c.recoversByItself(cluster, r)
+	replaces := left == 0 && alive == 0 && renews || left == alive-r.added && recovers
 	switch {
 	case replaces && left == 0 && c.awaitsRemoval(cluster) && c.isReported(states.QuorumLost, states.BootstrapBlocked):
 		return removalUnconfirmed, "no member is left to tell a removed voter that its data is not the last copy"
@@ -254,17 +255,23 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	return nil, ""
 }
 
-// recoversByItself reports whether automatic recovery applies. It cannot compare several survivors
+// recoversByItself reports whether automatic recovery may and must apply. It cannot compare several survivors
 // unless all respond on their client port, which a server does not that was started without a quorum.
-func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) bool {
-	silent, isVoter := 0, false // also of removed members: no survivor may have learned of the removal
+// A silent server without a vote delays it too, unless the survivors know that it has no later changes.
+func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) (may, must bool) {
+	voters, others := 0, 0 // that are silent
 	for _, n := range c.world.Running() {
-		if id, member := n.Etcd.MemberID(); id == cluster.ID() && !n.Etcd.IsLeaderless() {
-			silent, isVoter = silent+1, cluster.IsVoter(member)
+		switch id, member := n.Etcd.MemberID(); {
+		case id != cluster.ID() || n.Etcd.IsLeaderless():
+		case cluster.IsVoter(member):
+			voters++
+		default:
+			others++
 		}
 	}
 	isLost := r.left > 0 && r.left < states.Quorum(r.voters)
-	return c.world.Plan.Recover > 0 && isLost && (silent == 0 || r.left == 1 && silent == 1 && isVoter)
+	may = c.world.Plan.Recover > 0 && isLost && (voters == 0 || r.left == 1 && voters == 1)
+	return may, may && others == 0
 }
 
 // awaitsRemoval reports whether an instance still has a voter that the cluster has dropped: its server
@@ -352,7 +359,7 @@ func (c *Checker) claimLost() (*excuse, string) {
 		return lostBeforeForming, "every instance hangs, so no daemon runs"
 	}
 	for _, n := range c.world.Nodes {
-		if c.hangsUnnoticed(n) && !c.world.Plan.Hook && c.isReported(states.BootstrapBlocked) { // the launching hook would end it
+		if c.hangsUnnoticed(n) && !c.world.Plan.Hook && c.isReported(states.BootstrapBlocked, states.QuorumLost) { // the launching hook would end it
 			return hungMayBeMember, "no cluster has formed, and an instance hangs that its group takes for healthy"
 		}
 		if n.Terminated || n.DataDamaged || n.DiskLost || n.Etcd.SetAsideCopies() > 0 {
@@ -383,7 +390,8 @@ func (q *Quiet) watchLoss() {
 		return
 	}
 	r := q.check.remainsOf(cluster)
-	q.mayRecover = q.check.recoversByItself(cluster, r) && r.left+r.learning == r.alive-r.added
+	mayRecover, _ := q.check.recoversByItself(cluster, r)
+	q.mayRecover = mayRecover && r.left+r.learning == r.alive-r.added
 	q.world.Run(q.world.Now + time.Minute) // for commands that were sent before
 	if q.world.Served() != cluster {
 		return // it was terminated before its claim was closed, so another one may replace it, and S1 checks that
