@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // shedding counts for how many seconds in a row something has been so for the clients of a member.
@@ -13,6 +14,8 @@ type shedding struct {
 	needless int // they are shed, and it serves
 	futile   int // they are shed, and the daemon can see that no member serves
 	stranded int // they are not shed, it has no leader, and another member serves
+
+	rejected bool // the daemon has reported etcd_failing while they were stranded
 }
 
 // count returns one more, or 0 if the condition has ended.
@@ -43,11 +46,15 @@ func (c *Checker) shedsOnlyStranded() error {
 		s.needless = count(s.needless, sheds && n.Serves())
 		s.futile = count(s.futile, sheds && !served && c.seesOutage(n))
 		s.stranded = count(s.stranded, !sheds && served && n.Etcd.IsLeaderless() && c.reachesService(n))
+		isRejection := func(r states.Report) bool { return r.Code == states.EtcdFailing }
+		s.rejected = s.stranded > 0 && (s.rejected || slices.ContainsFunc(n.Daemon.Reported(), isRejection))
 		switch {
 		case s.needless > 30:
 			return fmt.Errorf("%s has shed its clients for 30 s, although it serves", n)
 		case s.futile > 300:
 			return fmt.Errorf("%s has shed its clients for five minutes, although no member serves", n)
+		case s.stranded > 60 && c.excuses(rejectedByEtcd, s.rejected):
+			s.stranded, s.rejected = 0, false
 		case s.stranded > 60:
 			return fmt.Errorf("%s has kept its clients for a minute without a leader, although another member serves", n)
 		}
