@@ -220,9 +220,12 @@ func park(f *Injector, n *world.Node, e plan.Fault) {
 		if g := f.group(); g.Desired == g.Max {
 			f.setDesired(g.Max - 1) // else there is no room for it
 		}
-		_, _ = f.groups().ExitStandby(context.Background(), &autoscaling.ExitStandbyInput{
+		_, err := f.groups().ExitStandby(context.Background(), &autoscaling.ExitStandbyInput{
 			AutoScalingGroupName: aws.String(world.GroupName), InstanceIds: []string{n.ID},
 		})
+		if err != nil && f.group().Desired == 0 { // it was terminated meanwhile, and no daemon would be left
+			f.setDesired(1)
+		}
 	}
 	if f.inService(n) && f.begin(n, e, back) {
 		_, _ = f.groups().EnterStandby(context.Background(), &autoscaling.EnterStandbyInput{
