@@ -229,7 +229,8 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	// The daemons must form a new cluster, restore this one, or continue with what is left.
 	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID())
 	renews := w.Plan.Loss == states.NewOnTotalLoss || restores
-	if restores && left == 0 && r.unhealthy < states.Quorum(voters) { // a restore does not wait for these
+	// A restore does not wait for an unhealthy minority of the claim, from which empty instances remove themselves.
+	if restores && left == 0 && r.unhealthy < states.Quorum(max(0, voters-r.empty)) {
 		alive -= r.unhealthy + r.empty
 	}
 	_, recovers := c.recoversByItself(cluster, r)
