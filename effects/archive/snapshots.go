@@ -13,7 +13,11 @@ import (
 func (w *Writer) Snapshots(ctx context.Context) {
 	var pause backoff
 	for ctx.Err() == nil {
-		tried, err := w.check(ctx)
+		state, err := w.survey(ctx)
+		tried, wasEarly := false, w.begins() // the events can begin between the decision and the pause
+		if err == nil {
+			tried, err = w.takeIfDue(ctx, state)
+		}
 		if ctx.Err() != nil {
 			return
 		}
@@ -22,7 +26,7 @@ func (w *Writer) Snapshots(ctx context.Context) {
 		switch {
 		case tried && err != nil: // it costs much
 			wait = max(wait, pause.next(5*time.Minute))
-		case w.begins():
+		case wasEarly || w.begins():
 			wait = 100 * time.Millisecond
 		default:
 			pause.reset()
@@ -39,17 +43,28 @@ func (w *Writer) begins() bool {
 	return (w.facts.Since == 0 || !w.phase.permitsSnapshot()) && w.problems[ofEvents] == nil
 }
 
-// check looks at the cluster, and takes a snapshot if one is due. It reports whether it has tried to.
-func (w *Writer) check(ctx context.Context) (tried bool, err error) {
+// check looks at the cluster, and takes a snapshot if one is due.
+func (w *Writer) check(ctx context.Context) error {
+	state, err := w.survey(ctx)
+	if err == nil {
+		_, err = w.takeIfDue(ctx, state)
+	}
+	return err
+}
+
+// survey looks at the cluster and the archive.
+func (w *Writer) survey(ctx context.Context) (State, error) {
 	at := w.Clock.Now()
 	state, err := w.Etcd.State(ctx)
 	if err != nil {
-		return false, fmt.Errorf("read the state of the cluster: %w", err)
+		return State{}, fmt.Errorf("read the state of the cluster: %w", err)
 	}
 	w.observe(state, at)
-	if err := w.look(ctx); err != nil {
-		return false, err
-	}
+	return state, w.look(ctx)
+}
+
+// takeIfDue takes a snapshot if one is due. It reports whether it has tried to.
+func (w *Writer) takeIfDue(ctx context.Context, state State) (tried bool, err error) {
 	if why, _ := w.due(state); why == "" {
 		return false, nil
 	}
