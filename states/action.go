@@ -23,7 +23,8 @@ type verdict struct {
 	unforced   time.Time  // see memory
 	disputed   Fact       // see memory; Unknown changes nothing
 	expelled   bool       // see memory
-	resigned   bool       // see memory; false changes nothing
+
+	selfRemoval bool // see memory; false changes nothing
 }
 
 func move(on Event, why string) verdict { return verdict{event: on, why: why} }

@@ -16,7 +16,7 @@ func (t *turn) leaveStray() (verdict, bool) {
 // discoverStray sets data aside that does not continue the history of the cluster. It may have
 // writes that exist nowhere else, so it is never deleted. Data of another instance, and data that
 // somebody has put here, may even be the last copy: it stays in its place until a cluster has a
-// quorum without a server on it, or an operator gives it up.
+// quorum without a server on it, an operator gives it up, or its instance is being terminated.
 func (t *turn) discoverStray(o origin) verdict {
 	v := verdict{needs: joinNeeds(), why: o.describe(t)}
 	owner, _ := t.Group.Instance(t.Disk.Name)

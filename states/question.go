@@ -25,8 +25,9 @@ type memory struct {
 	ran      server    // the last one that ran on the data of a known cluster
 	led      time.Time // when the server last had a leader
 	disputed bool      // [turn.suspectsFork] was true when the server last showed its member list
-	resigned bool      // this daemon has requested the removal of its own member
 	expelled bool      // the last turn has reported a removal that is not confirmed
+
+	selfRemoval bool // this daemon has requested the removal of the local member
 
 	sawStopped time.Time // when the group last had a stopped instance that it has not given up
 

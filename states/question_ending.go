@@ -157,12 +157,13 @@ func (t *turn) mustSetAside() bool {
 // the cluster has its writes. The member list of a last voter looks the same as a forced one, so a
 // removal that this daemon has requested is no such sign.
 func (t *turn) mayHaveOwnWrites() bool {
-	isDropped := t.Disk.Joined && t.removed() == Yes && !t.isContinued() && !t.resigned
+	isDropped := t.Disk.Joined && t.removed() == Yes && !t.isContinued() && !t.selfRemoval
 	return t.Archive.Configured && t.Disk.State == DiskMember && !t.hasLeft() && (t.origin() != continues || isDropped)
 }
 
-// awaitsRestart reports whether the server of a terminating instance may still run again. Data that
-// does not continue the history can come to do so, but only while no cluster serves.
+// awaitsRestart reports whether the server of a terminating instance may still run again. Forced
+// data starts once the other voters are terminated. That wait takes at most half of [leaveTimeout],
+// because the copy to the archive needs the rest.
 func (t *turn) awaitsRestart() bool {
 	serves := t.Cluster.Known == Yes && t.Cluster.At.After(t.Process.Exited)
 	return t.mustRestart() && (t.origin() == continues || !serves && t.Now.Sub(t.entered) < leaveTimeout/2)

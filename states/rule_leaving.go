@@ -14,13 +14,14 @@ func (t *turn) leave() verdict {
 	switch {
 	case p.Running == Unknown:
 		return verdict{why: "checking the etcd process"}
-	case p.Running == No && t.mustSetAside() && t.origin() == continues:
+	case p.Running == No && t.mustSetAside():
+		if o := t.origin(); o != continues {
+			return t.discoverStray(o)
+		}
 		return verdict{
 			why:      "member was removed from the cluster, and may have later writes: setting its data aside",
 			commands: []Command{SetAsideData{Why: OwnWrites, Keep: true}},
 		}
-	case p.Running == No && t.mustSetAside():
-		return t.discoverStray(t.origin())
 	case p.Running == No && t.hasOnlyCopy() && t.hasTimeToRestore():
 		return t.restoreData(Needs{Group: slow, Zone: slow, Peers: medium})
 	case p.Running == No && t.startsRestored():
@@ -147,7 +148,7 @@ func (t *turn) handOver() (verdict, bool) {
 		// The next leader is leaving too. If it got the leadership earlier, it would give it back meanwhile, again and again.
 		return t.moveLeadership(v, next), true
 	default:
-		v.why, v.resigned = "instance is being terminated: removing its member", true
+		v.why, v.selfRemoval = "instance is being terminated: removing its member", true
 		v.commands = append(v.commands, RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated"})
 		return v, true
 	}
@@ -276,7 +277,7 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 		v.withdrawal.done = cmp.Or(t.withdrawal.done, t.Now)
 		v.why = fmt.Sprintf("instance is being terminated: serving until DNS answers of the last %s have expired", lifetime)
 		left := lifetime - t.Now.Sub(v.withdrawal.done)
-		if left > slow { // each look costs every member a quorum read, and many can leave at once
+		if left > slow { // each poll costs every member a quorum read, and many can leave together
 			v.needs.Cluster = restCluster
 		}
 		return left > 0

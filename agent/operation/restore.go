@@ -133,7 +133,7 @@ func (r *restoration) resumes() bool {
 	return r.isRestoring() && r.claim.Has(r.daemon.Self.ID) && r.repeats() && !r.request.Again
 }
 
-// recheck returns an error if the plan would lose more than it had to when it was made.
+// recheck returns an error if a confirmed plan is out of date.
 func (r *restoration) recheck(ctx context.Context, p *Plan) error {
 	if err := r.recheckSource(ctx); err != nil {
 		return err

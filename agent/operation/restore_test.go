@@ -177,7 +177,7 @@ func TestRestore_ChangesNothing(t *testing.T) {
 	}
 }
 
-// A cluster that was just restored has no snapshot, so the newest data is that of its predecessor.
+// A cluster that was just restored has no snapshot, so its predecessor's data is the newest.
 func TestRestore_RechecksWhichDataIsTheNewest(t *testing.T) {
 	const predecessor = 0x0e
 	for want, meanwhile := range map[string][]uint64{"": {predecessor}, "was archived in the meantime": {predecessor, oldCluster}} {

@@ -29,7 +29,7 @@ var (
 	stopsDisowned          = newExcuse("S3, C2, C6, C8, C14", "a daemon or an operator has tried to name the cluster of the stopped server as replaced in the claim")
 	removalNotPublished    = newExcuse("S7", "the removal of the voter was requested less than 20 s ago")
 	recordDamaged          = newExcuse("S8", "a fault has damaged the record")
-	faultDestroyedLastCopy = newExcuse("S12", "a fault, or a termination that no daemon could hold, has destroyed the last copy")
+	faultDestroyedLastCopy = newExcuse("S12", "a fault, or a termination whose hook no daemon has completed, has destroyed the last copy")
 	nowhereToCopy          = newExcuse("S12", "the instance with the last copy is being terminated, and there is no archive")
 	operatorGaveUpWrites   = newExcuse("S12, S13", "an operator has confirmed a plan that replaces the cluster of the writes")
 	decidedBeforePause     = newExcuse("C1, C2, C3, C4, C5, C7, C8, L5, S7", "the daemon was paused between its last check and the command")

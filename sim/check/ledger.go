@@ -79,12 +79,15 @@ func (c *Checker) keepsEveryWrite() error {
 	return fmt.Errorf("%d acknowledged writes, up to number %d, are on no disk and not in the archive", lost, newest)
 }
 
-// keepsLastCopy is S12 before a deletion: what faults have destroyed until now must not excuse it.
+// keepsLastCopy is S12 before a command that destroys data.
 func keepsLastCopy(c *Command) error {
-	if c.name != forgetAside {
+	switch {
+	case c.name == forgetAside: // what faults have destroyed until now must not excuse the deletion
+		return c.daemon.check.keepsEveryWrite()
+	case c.hook == world.TerminatingHook:
 		return releasesNoLastCopy(c)
 	}
-	return c.daemon.check.keepsEveryWrite()
+	return nil
 }
 
 // keptLastCopy is S12 after a deletion.
@@ -101,9 +104,6 @@ func keptLastCopy(c *Command) error {
 // releasesNoLastCopy is S12 before a daemon lets its instance end. The termination that follows is
 // then no fault. Instances that were released before end too, so their copies do not count.
 func releasesNoLastCopy(c *Command) error {
-	if c.hook != world.TerminatingHook {
-		return nil
-	}
 	d, book := c.daemon, &c.daemon.world.Ledger
 	copies := d.check.copies()
 	for _, own := range copies {

@@ -105,7 +105,7 @@ func scalesToZero(t *testing.T, c *cluster) {
 
 // refreshes changes EtcdVersion of the stack, which starts an instance refresh with a new launch template.
 func refreshes(t *testing.T, c *cluster) {
-	buildImage(t, c) // an instance that installs the release itself takes twice as long
+	buildImage(t, c) // so the new instances need not install the release
 	before, begun := c.Latest().InService(), time.Now()
 	if err := c.stack.Update(t.Context(), map[string]string{"EtcdVersion": "3.7"}); err != nil {
 		t.Fatal(err)
