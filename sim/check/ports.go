@@ -292,6 +292,15 @@ func (p checkedGroup) DescribeAutoScalingGroups(ctx context.Context, in *autosca
 	return out, err
 }
 
+// DescribeAutoScalingInstances finds the group. While that fails, a daemon cannot ask for the group at all.
+func (p checkedGroup) DescribeAutoScalingInstances(ctx context.Context, in *autoscaling.DescribeAutoScalingInstancesInput, opts ...func(*autoscaling.Options)) (*autoscaling.DescribeAutoScalingInstancesOutput, error) {
+	out, err := p.AutoScaling.DescribeAutoScalingInstances(ctx, in, opts...)
+	if err != nil && p.daemon.answers.ever&theGroup == 0 {
+		p.daemon.answers.note(theGroup, err)
+	}
+	return out, err
+}
+
 func (p checkedGroup) CompleteLifecycleAction(ctx context.Context, in *autoscaling.CompleteLifecycleActionInput, opts ...func(*autoscaling.Options)) (out *autoscaling.CompleteLifecycleActionOutput, err error) {
 	d := p.daemon
 	c := &Command{daemon: d, name: "complete hook", hook: aws.ToString(in.LifecycleHookName), outcome: aws.ToString(in.LifecycleActionResult)}
