@@ -1,7 +1,9 @@
 package datadir
 
 import (
+	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,7 +48,19 @@ func (d *Dir) markedBy(rec record) string {
 func (d *Dir) markPath() string { return filepath.Join(d.etcd, "member", markName) }
 
 // swapped reports whether the data is not that of the member in the record. Records of older
-// releases name no member.
+// releases name no member, nor does that of a member that is not yet a voter.
 func (d *Dir) swapped(rec record, member uint64) bool {
-	return rec.Member != "" && member != 0 && (rec.Member != strconv.FormatUint(member, 16) || !exists(d.markPath()))
+	if rec.Member == "" {
+		return rec.Fresh && d.hasRestoredSnapshot()
+	}
+	return member != 0 && (rec.Member != strconv.FormatUint(member, 16) || !exists(d.markPath()))
+}
+
+// hasRestoredSnapshot reports whether the data has a snapshot of raft term 1, which only `etcdutl snapshot restore`
+// writes. A server makes and sends its snapshots after an election, so in term 2 or later.
+func (d *Dir) hasRestoredSnapshot() bool {
+	entries, _ := readDir(filepath.Join(d.etcd, "member", "snap"))
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return strings.HasPrefix(e.Name(), "0000000000000001-") && strings.HasSuffix(e.Name(), ".snap")
+	})
 }

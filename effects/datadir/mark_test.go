@@ -117,3 +117,21 @@ func TestForgetSetAside_KeepsDataWithoutRecord(t *testing.T) {
 		t.Error("it was deleted")
 	}
 }
+
+func TestInspect_NoticesRestoreBeforeTheMemberIsRecorded(t *testing.T) {
+	for snapshot, swapped := range map[string]bool{
+		"0000000000000001-0000000000000003.snap": true,  // of etcdutl
+		"0000000000000002-0000000000000007.snap": false, // from the leader of a restored cluster
+	} {
+		d := open(t, t.TempDir())
+		must(t, d.RecordStart(joining))
+		voter(t, d, oneID)
+		write(t, "", d.EtcdDir(), "member", "snap", snapshot)
+		if got := d.Inspect(); got.Swapped != swapped || got.State != states.DiskMember {
+			t.Errorf("%s: %+v", snapshot, got)
+		}
+		if err := d.RecordStart(restart); (err != nil) != swapped {
+			t.Errorf("%s: a server may start: %v", snapshot, err)
+		}
+	}
+}

@@ -140,7 +140,7 @@ func (v diskView) RecordStart(start states.StartEtcd) error {
 	d.encryption, d.keyed = start.Encryption, v.Key != ""
 	d.boot = v.boot()
 	d.minor, d.name, d.address = start.Minor, start.Name, start.Address
-	if d.state == states.DiskEmpty {
+	if d.fresh = d.state == states.DiskEmpty; d.fresh {
 		d.joined, d.restored, d.recorded, d.voters, d.known = false, false, 0, "", ""
 	}
 	return nil
@@ -151,12 +151,15 @@ func (v diskView) RecordJoined(voters string) error {
 	if v.DiskError == nil && (!d.joined || d.recorded != d.member || d.known != voters) {
 		d.earlier = d.record
 		d.joined, d.restored, d.recorded, d.unmarked, d.markedBy = true, false, d.member, false, cmp.Or(d.name, d.markedBy)
-		d.voters, d.known = states.ParseVoters(voters).Instances(), voters
+		d.voters, d.known, d.fresh = states.ParseVoters(voters).Instances(), voters, false
 	}
 	return v.DiskError
 }
 
 // swapped reports whether somebody has replaced the data under its record.
 func (d *disk) swapped() bool {
-	return d.state == states.DiskMember && d.recorded != 0 && (d.recorded != d.member || d.unmarked)
+	if d.recorded == 0 {
+		return d.state == states.DiskMember && d.fresh && d.unmarked
+	}
+	return d.state == states.DiskMember && (d.recorded != d.member || d.unmarked)
 }

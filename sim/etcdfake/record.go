@@ -7,6 +7,7 @@ type record struct {
 	minor         states.MinorVersion
 	name, address string
 	joined        bool
+	fresh         bool   // the last start was on an empty directory, and the member is not yet a voter
 	restored      bool   // for a new cluster, until it is a voter
 	token         string // of that cluster
 	recorded      uint64 // member ID; 0 until it is a voter
