@@ -13,11 +13,12 @@ var diskCases = []testCase{
 	{"data disk is full", fillsDataDisk},
 }
 
-// fill uses up the space of a file system. fallocate reserves most of it without writing, and dd fills the rest.
+// fill uses up the space of a file system. fallocate reserves most of it without writing, and dd writes until it is refused.
+// XFS needs free blocks of its own to allocate a range or to create a file, so fallocate leaves some.
 func fill(t *testing.T, m *machine.Machine, dir string) {
 	t.Helper()
-	const left = "df --block-size=1 --output=avail . | tail -n 1"
-	sh(t, m, "cd "+dir+" && { fallocate --length $("+left+") fill; dd if=/dev/zero of=rest bs=4K; } 2>/dev/null; [ $("+left+") -lt 100000 ]")
+	const most = "$(($(df --block-size=1M --output=avail . | tail -n 1) - 16))M"
+	sh(t, m, "cd "+dir+" && touch fill rest && { fallocate --length "+most+" fill; dd if=/dev/zero of=rest bs=4K; } 2>&1 | grep '^dd.*No space left on device'")
 }
 
 // fillsRootDisk checks that the daemon can start, and the machine can boot, without free space on the root disk.
