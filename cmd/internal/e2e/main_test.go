@@ -5,6 +5,7 @@ import (
 	"flag"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ const hang = 10 * time.Minute
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0)))
 	flag.Parse()
+	debug.SetGCPercent(400) // the local clouds keep little
 	os.Exit(m.Run())
 }
 

@@ -139,6 +139,7 @@ func (c *archivedCluster) on(in *clusterview.Instance, args ...string) *exec.Cmd
 }
 
 func TestRestore_AfterTotalLoss(t *testing.T) {
+	rarely(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()

@@ -6,7 +6,8 @@ set -euo pipefail
 into=$1
 packages=(systemd systemd-sysv dbus udev kmod procps iproute2 curl ca-certificates xfsprogs e2fsprogs cloud-init)
 # Units that would change /proc/sys and /sys of the host, or that machines do not need.
-masked=(systemd-sysctl systemd-binfmt systemd-modules-load systemd-pstore apt-daily.timer apt-daily-upgrade.timer console-getty)
+masked=(systemd-sysctl systemd-binfmt systemd-modules-load systemd-pstore apt-daily.timer apt-daily-upgrade.timer console-getty
+	cloud-init-local cloud-config)
 
 rm -rf "$into.new"
 mmdebstrap --quiet --variant=minbase --include="${packages[*]}" \

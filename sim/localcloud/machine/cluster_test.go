@@ -42,6 +42,8 @@ type cluster struct {
 	groups     map[string]string // names by region
 	tls        *tls.Config       // nil for plain HTTP
 	hasImage   bool
+
+	stopWatching context.CancelFunc
 }
 
 // testCase receives a healthy cluster, and must leave a healthy cluster.
@@ -52,15 +54,12 @@ type testCase struct {
 
 // TestCluster checks that a cluster survives failures of its machines.
 func TestCluster(t *testing.T) {
+	long(t)
 	runCases(t, map[string]string{"EtcdVersion": "3.6"}, slices.Concat(refreshCases, daemonCases, powerCases, diskCases, partitionCases, replaceCases)...)
 }
 
 // runCases forms a cluster and runs the cases on it, one after the other. If a case leaves it broken, the next one gets a new cluster.
 func runCases(t *testing.T, parameters map[string]string, cases ...testCase) {
-	if skipReason != "" {
-		t.Skip(skipReason)
-	}
-	t.Parallel()
 	var c *cluster
 	ok := t.Run("form", func(t *testing.T) { c = form(t, parameters) })
 	for _, test := range cases {
@@ -134,7 +133,7 @@ func template(t *testing.T) string {
 	return string(text)
 }
 
-// watch observes the cluster, which has a group in each region, until the tests end.
+// watch observes the cluster, which has a group in each region, until it is deleted.
 func (c *cluster) watch(names map[string]string) {
 	c.groups = names
 	var groups []clusterview.Group
@@ -143,7 +142,9 @@ func (c *cluster) watch(names map[string]string) {
 		groups = append(groups, clusterview.Group{Name: name, AutoScaling: autoscaling.NewFromConfig(settings), EC2: ec2.NewFromConfig(settings)})
 	}
 	c.Watcher = clusterview.New(clusterview.Target{Groups: groups, DNS: cloud.DNS(), Cluster: c.name, Zone: c.parameters["HostedZone"], TLS: c.tls})
-	go c.Watch(context.Background(), 500*time.Millisecond)
+	ctx, stop := context.WithCancel(context.Background())
+	c.stopWatching = stop
+	go c.Watch(ctx, 500*time.Millisecond)
 }
 
 func (c *cluster) group() string { return "etcd-cluster-" + c.name }
@@ -204,6 +205,7 @@ func (c *cluster) delete(t *testing.T) {
 	if c == nil || mode == "keep" {
 		return
 	}
+	c.stopWatching()
 	for region, name := range c.groups {
 		_, err := autoscaling.NewFromConfig(cloud.AWS(region)).DeleteAutoScalingGroup(context.WithoutCancel(t.Context()),
 			&autoscaling.DeleteAutoScalingGroupInput{AutoScalingGroupName: aws.String(name), ForceDelete: aws.Bool(true)})
@@ -269,19 +271,23 @@ func (c *cluster) machines() (list []*machine.Machine) {
 // follower returns the machine of a follower.
 func (c *cluster) follower(t *testing.T) *machine.Machine {
 	t.Helper()
-	i, ok := c.Latest().Follower()
-	if !ok {
-		t.Fatal("no follower")
-	}
-	return cloud.Machine(i.ID)
+	return c.pick(t, "follower", (*clusterview.View).Follower)
 }
 
 func (c *cluster) leader(t *testing.T) *machine.Machine {
 	t.Helper()
-	i, ok := c.Latest().Leader()
-	if !ok {
-		t.Fatal("no leader")
-	}
+	return c.pick(t, "leader", (*clusterview.View).Leader)
+}
+
+// pick waits for a view that shows an instance in a role. On a busy host, one view can lack any answer.
+func (c *cluster) pick(t *testing.T, role string, find func(*clusterview.View) (clusterview.Instance, bool)) *machine.Machine {
+	t.Helper()
+	i, _ := find(c.until(t, patience, func(v *clusterview.View) error {
+		if _, ok := find(v); !ok {
+			return errors.New("no " + role)
+		}
+		return nil
+	}))
 	return cloud.Machine(i.ID)
 }
 

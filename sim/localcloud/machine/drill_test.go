@@ -20,6 +20,7 @@ import (
 
 // TestDrill is a new user, who knows only the name of the stack. TestCluster waits for DNS as the default stack does.
 func TestDrill(t *testing.T) {
+	long(t)
 	runCases(t, map[string]string{"Settings": "ETCD_APPLIANCE_DNS_PROPAGATION=0s;ETCD_APPLIANCE_DNS_TTL=2s"},
 		testCase{"stack completes", completes},
 		testCase{"refuses to lose keys of applications", refusesForeignKeys},

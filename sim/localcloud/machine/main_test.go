@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
@@ -52,6 +53,26 @@ func TestMain(m *testing.M) {
 		select {} // Isolate handles the signal
 	}
 	os.Exit(status) // this ends all machines
+}
+
+// long starts a test that takes ten minutes. It runs beside all others, from the beginning.
+func long(t *testing.T) {
+	t.Helper()
+	if skipReason != "" {
+		t.Skip(skipReason)
+	}
+	t.Parallel()
+}
+
+var shortTest sync.Mutex
+
+// short starts a test that takes a few minutes. These run one after the other, because more than
+// three clusters would starve each other.
+func short(t *testing.T) {
+	t.Helper()
+	long(t)
+	shortTest.Lock()
+	t.Cleanup(shortTest.Unlock)
 }
 
 func check(err error) {

@@ -23,10 +23,12 @@ var volumeCases = []testCase{
 }
 
 func TestVolumeOfContainer(t *testing.T) {
+	short(t)
 	runCases(t, map[string]string{"Source": image, "SourceSha256": "none"}, volumeCases...)
 }
 
 func TestVolume(t *testing.T) {
+	short(t)
 	runCases(t, nil, append(volumeCases, testCase{"volumes of a lost majority return", returnsVolumes}, testCase{"volume is missing", missesVolume})...)
 }
 
