@@ -262,6 +262,7 @@ func TestConfig_ExplainsInvalidValues(t *testing.T) {
 		{"CLUSTER_NAME", strings.Repeat("a", 64), "is not a DNS label", "up to 63"},
 		{"GROUP", "arn:aws:autoscaling", "contains ':', which is not allowed", "instead of the ARN"},
 		{"GROUP", strings.Repeat("a", 256), "is not the name of an auto-scaling group", "255"},
+		{"LAUNCHING_HOOK", strings.Repeat("a", 256), "is not the name of a lifecycle hook", "255"},
 		{"HOSTED_ZONE", "a..b", "is neither the name nor the ID of a hosted zone", "elephant.example.org"},
 		{"BUCKET", "s3://claims", "is not the name of a bucket", "without s3://"},
 		{"ON_TOTAL_LOSS", "panic", "is not an allowed value", "use halt, new or restore, or unset the variable for the default, halt"},

@@ -187,10 +187,10 @@ func ParseWait(text string) (time.Duration, error) {
 }
 
 // hookPattern matches the names that Auto Scaling permits (API_PutLifecycleHook).
-const hookPattern = `^[A-Za-z0-9\-_/]{0,255}$`
+const hookPattern = `^[A-Za-z0-9\-_/]*$`
 
 func parseHook(text string) (string, error) {
-	if !matches(hookPattern, text) {
+	if !matches(hookPattern, text) || len(text) > 255 { // a pattern that counts would cost every command 10 ms
 		return "", Refuse("is not the name of a lifecycle hook", "use up to 255 letters, digits, hyphens, underscores and slashes")
 	}
 	return text, nil
