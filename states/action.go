@@ -18,6 +18,7 @@ type verdict struct {
 	withdrawal withdrawal // see memory; zero changes nothing
 	launches   *launches  // see memory; nil changes nothing
 	alone      time.Time  // see memory
+	rivaled    time.Time  // see memory
 	forked     time.Time  // see memory
 	dropped    time.Time  // see memory
 	unforced   time.Time  // see memory

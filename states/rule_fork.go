@@ -43,7 +43,11 @@ func (t *turn) watchForks(v *verdict) {
 		v.report(DataSwapped, text)
 	}
 	if t.hasRival() && !t.isLearnerOfQuorum() {
-		v.forked = t.Now
+		v.rivaled = cmp.Or(t.rivaled, t.Now)
+		// The quorum may have returned since it was last missed, and then the rivals have joined this member.
+		if !t.isStranded() || t.Cluster.At.After(v.rivaled) {
+			v.forked = t.Now
+		}
 	}
 }
 
