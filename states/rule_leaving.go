@@ -158,7 +158,8 @@ func (t *turn) handOver() (verdict, bool) {
 // interruptWithdrawal restarts the patience with Route53, because this turn does not try it.
 func (t *turn) interruptWithdrawal(v *verdict) {
 	if !t.withdrawal.began.IsZero() {
-		v.withdrawal = withdrawal{began: t.Now, done: t.withdrawal.done}
+		v.withdrawal = t.withdrawal
+		v.withdrawal.began = t.Now
 	}
 }
 
@@ -168,7 +169,7 @@ func (t *turn) prepareRemoval(v *verdict) bool {
 	if !t.mayWait() {
 		return false
 	}
-	v.withdrawal = withdrawal{began: cmp.Or(t.withdrawal.began, t.Now)}
+	v.withdrawal = withdrawal{began: cmp.Or(t.withdrawal.began, t.Now), seen: t.withdrawal.seen}
 	return t.withdrawFromDNS(v) || t.handOverClaim(v)
 }
 
@@ -277,6 +278,9 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 		v.withdrawal.done = cmp.Or(t.withdrawal.done, t.Now)
 		v.why = fmt.Sprintf("instance is being terminated: serving until DNS answers of the last %s have expired", lifetime)
 		left := lifetime - t.Now.Sub(v.withdrawal.done)
+		if !v.withdrawal.seen { // the first answers may be older than its publication
+			left += absenceReads * medium
+		}
 		if left > slow { // each poll costs every member a quorum read, and many can leave together
 			v.needs.Cluster = restCluster
 		}
@@ -284,7 +288,7 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 	case t.hasTriedDNSSince(v.withdrawal.began.Add(lifetime + time.Minute)):
 		return false
 	case read:
-		v.why = "instance is being terminated: withdrawing its address from DNS"
+		v.why, v.withdrawal.seen = "instance is being terminated: withdrawing its address from DNS", true
 		t.updateDNS(v)
 	default:
 		v.why, v.needs.Zone = "instance is being terminated: reading DNS, to withdraw its address", fast
