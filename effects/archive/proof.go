@@ -382,9 +382,7 @@ func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found,
 		if f.reason == nil {
 			f.reason = err
 		}
-		if !errors.Is(err, ErrDamaged) { // the verification reports that
-			f.others = append(f.others, passed{folder, err})
-		}
+		f.others = append(f.others, passed{folder, err}) // damage at its end can hide that it is another history
 		if near && f.near == nil {
 			f.near = e
 		}

@@ -242,6 +242,21 @@ func TestWriter_BeginsNewFolderIfNothingIsLeftToCompare(t *testing.T) {
 	})
 }
 
+// The cluster may be a forced member that lacks what the folder has before the damage.
+func TestWriter_NotesFolderWhoseEndIsDamaged(t *testing.T) {
+	exclusive := func(c *Config) { c.Exclusive = true }
+	inBubble(t, func(b *bench) {
+		b.archived(exclusive)
+		b.etcd.put("1", "k")
+		old, _ := b.archived(exclusive)
+		b.store.objects[eventsName(old, b.etcd.revision())] = []byte{}
+		if folder, log := b.archived(exclusive); folder != old+"-002" {
+			t.Errorf("it continues in %s: %s", folder, log)
+		}
+		b.expectNotices(old)
+	})
+}
+
 // A member that was forced lacks the last archived writes, but has the older ones. Once it has
 // compacted, the keys that it shares with the folder prove nothing about those writes.
 func TestWriter_NewLeaderNeedsProofOfTheLastRevision(t *testing.T) {
