@@ -157,8 +157,10 @@ func (t *turn) mustSetAside() bool {
 // the cluster has its writes. The member list of a last voter looks the same as a forced one, so a
 // removal that this daemon has requested is no such sign.
 func (t *turn) mayHaveOwnWrites() bool {
-	isDropped := t.Disk.Joined && t.removed() == Yes && !t.isContinued() && !t.selfRemoval
-	return t.Archive.Configured && t.Disk.State == DiskMember && !t.hasLeft() && (t.origin() != continues || isDropped)
+	d := &t.Disk
+	isUnrecorded := !d.Joined && d.Name == "" // it may be the data of a voter
+	isDropped := (isUnrecorded || d.Joined && t.removed() == Yes) && !t.isContinued() && !t.selfRemoval
+	return t.Archive.Configured && d.State == DiskMember && !t.hasLeft() && (t.origin() != continues || isDropped)
 }
 
 // awaitsRestart reports whether the server of a terminating instance may still run again. Forced
