@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -80,8 +81,11 @@ func (w *World) startOver(restoreFrom string, types ...string) {
 // AwaitsApproval reports whether the claim is that of a restore whose data no operator has approved.
 func (w *World) AwaitsApproval() bool { return strings.Contains(w.claimText(), " review=yes") }
 
-// ClaimsRestore reports whether the claim names a cluster to restore the data from.
-func (w *World) ClaimsRestore() bool { return strings.Contains(w.claimText(), " restore=") }
+// ClaimsRestoreOfOther reports whether the claim names another cluster than this one to restore the data from.
+func (w *World) ClaimsRestoreOfOther(cluster uint64) bool {
+	text := w.claimText()
+	return strings.Contains(text, " restore=") && !strings.Contains(text, fmt.Sprintf(" restore=%x", cluster))
+}
 
 // Claims reports whether the claim lists an instance.
 func (w *World) Claims(n *Node) bool {
