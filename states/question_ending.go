@@ -101,7 +101,7 @@ func (t *turn) mayEndWithGroup() bool {
 func (t *turn) mustRestart() bool {
 	reason := t.Process.Reason
 	removed := t.isReleased() && (reason == ExitRemoved || t.isContinued())
-	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.Joined && !t.hasLeft() && !t.origin().isObsolete() &&
+	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.mayBeVoter() && !t.hasLeft() && !t.origin().isObsolete() &&
 		!removed && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
 }
 
@@ -157,10 +157,9 @@ func (t *turn) mustSetAside() bool {
 // the cluster has its writes. The member list of a last voter looks the same as a forced one, so a
 // removal that this daemon has requested is no such sign.
 func (t *turn) mayHaveOwnWrites() bool {
-	d := &t.Disk
-	isUnrecorded := !d.Joined && d.Name == "" // it may be the data of a voter
-	isDropped := (isUnrecorded || d.Joined && t.removed() == Yes) && !t.isContinued() && !t.selfRemoval
-	return t.Archive.Configured && d.State == DiskMember && !t.hasLeft() && (t.origin() != continues || isDropped)
+	isDropped := t.Disk.mayBeVoter() && t.removed() == Yes && !t.selfRemoval
+	isDoubtful := (isDropped || t.isUnreadable()) && !t.isContinued()
+	return t.Archive.Configured && t.Disk.State == DiskMember && !t.hasLeft() && (t.origin() != continues || isDoubtful)
 }
 
 // awaitsRestart reports whether the server of a terminating instance may still run again. Forced
