@@ -262,8 +262,10 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) (may, must bool) {
 	voters, others := 0, 0 // that are silent
 	for _, n := range c.world.Running() {
+		owner := n.Etcd.Disk().Inspect().Name
 		switch id, member := n.Etcd.MemberID(); {
 		case id != cluster.ID() || n.Etcd.IsLeaderless():
+		case owner != "" && owner != n.ID && !n.Etcd.Running(): // no server starts on the volume of another instance
 		case cluster.IsVoter(member):
 			voters++
 		default:
