@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,6 +43,9 @@ func (q *RestoreRequest) isBare() bool {
 	return q.Backup == nil && !q.Kept && q.Target == archive.Target{}
 }
 
+// ErrRepeated is why [Restore] refuses a request that needs [RestoreRequest.Again].
+var ErrRepeated = errors.New("this command has already restored the current cluster, whose members may have later writes")
+
 // Restore replaces the cluster of this instance by one with other data.
 func Restore(ctx context.Context, p Ports, q RestoreRequest) (Outcome, error) {
 	r := &restoration{session: session{Ports: p, yes: q.Yes}, request: q}
@@ -59,8 +63,7 @@ func Restore(ctx context.Context, p Ports, q RestoreRequest) (Outcome, error) {
 		r.Person.Say("This command has already restored the current cluster: nothing was changed. To restore once more, and lose the writes since, add --again.")
 		return Outcome{}, nil
 	case r.repeats() && !q.Again && !r.hasEnded(ctx, idsOf(r.claim.Members)...):
-		return Outcome{}, unchanged(refuse("this command has already restored the current cluster, whose members may have later writes",
-			checkStatus+"; to restore once more, add --again"))
+		return Outcome{}, unchanged(&Refusal{Err: ErrRepeated, Hint: checkStatus + "; to restore once more, add --again"})
 	default:
 		if begun, err := r.begin(ctx, r, plan, true); !begun || err != nil {
 			return Outcome{Declined: err == nil}, err

@@ -114,6 +114,9 @@ func (o *Order) String() string {
 	case q.At != "":
 		line += " --at " + q.At
 	}
+	if o.Request.Again {
+		line += " --again"
+	}
 	if o.Request.Yes {
 		line += " --yes"
 	}

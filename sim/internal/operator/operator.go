@@ -149,7 +149,13 @@ func (o *OnCall) follow(a advice) {
 func (o *OnCall) run(on *world.Node, order *world.Order) {
 	o.hands.Type(on, order, func(e *world.Errand) {
 		var refusal *operation.Refusal
-		if errors.As(e.Err, &refusal) && refusal.Next.Action != "" && on.On && !o.gone {
+		switch {
+		case !on.On || o.gone:
+		case errors.Is(e.Err, operation.ErrRepeated): // he adds --again, as it says, and types that only once
+			again := *order
+			again.Request.Again = true
+			o.hands.begin(0, on, &again, nil, nil)
+		case errors.As(e.Err, &refusal) && refusal.Next.Action != "":
 			o.follow(advice{Remedy: refusal.Next, from: on})
 		}
 	})
