@@ -63,6 +63,3 @@ const OwnWrites = "may have writes of its own"
 
 // ClusterReplaced is the reason for setting aside the data of a cluster that a restore has replaced.
 const ClusterReplaced = "its cluster was replaced"
-
-// mayBeVoter reports whether the record says that the member has been a voter, or is lost.
-func (d *Disk) mayBeVoter() bool { return d.Joined || d.Name == "" }

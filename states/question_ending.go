@@ -101,8 +101,16 @@ func (t *turn) mayEndWithGroup() bool {
 func (t *turn) mustRestart() bool {
 	reason := t.Process.Reason
 	removed := t.isReleased() && (reason == ExitRemoved || t.isContinued())
-	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.Disk.mayBeVoter() && !t.hasLeft() && !t.origin().isObsolete() &&
+	return t.Ending.Shutdown != Yes && t.Disk.State == DiskMember && t.mayBeVoter() && !t.hasLeft() && !t.origin().isObsolete() &&
 		!removed && (reason != ExitStopped || t.holdsUpgradeLock() && !t.endsWithGroup())
+}
+
+// mayBeVoter reports whether the record or the claim says that the member has been a voter, or the
+// record is lost. The record that replaces a lost one does not say it before the server has a quorum.
+func (t *turn) mayBeVoter() bool {
+	r := &t.Claim.Record
+	isClaimed := r.State == ClaimFormed && r.ClusterID == t.Disk.Cluster && r.Has(t.Self.ID)
+	return t.Disk.Joined || t.Disk.Name == "" || isClaimed
 }
 
 // isReleased reports whether this member was removed, and the voters that it knew do not need it.
@@ -157,7 +165,7 @@ func (t *turn) mustSetAside() bool {
 // the cluster has its writes. The member list of a last voter looks the same as a forced one, so a
 // removal that this daemon has requested is no such sign.
 func (t *turn) mayHaveOwnWrites() bool {
-	isDropped := t.Disk.mayBeVoter() && t.removed() == Yes && !t.selfRemoval
+	isDropped := t.mayBeVoter() && t.removed() == Yes && !t.selfRemoval
 	isDoubtful := (isDropped || t.isUnreadable()) && !t.isContinued()
 	return t.Archive.Configured && t.Disk.State == DiskMember && !t.hasLeft() && (t.origin() != continues || isDoubtful)
 }
