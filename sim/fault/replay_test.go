@@ -1,7 +1,6 @@
 package fault_test
 
 import (
-	"os"
 	"reflect"
 	"runtime"
 	"slices"
@@ -27,9 +26,9 @@ func replay(t *testing.T, a *result.Result) {
 
 func TestReplay_IsTheSameRun(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(1) // the test of every class replays more
-	if os.Getenv("E2E") == "all" {
-		seeds = 5
+	seeds := uint64(5)
+	if testing.Short() {
+		seeds = 1
 	}
 	for seed := range seeds {
 		r := sim.Run(world.Options{Seed: seed})

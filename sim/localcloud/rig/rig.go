@@ -50,7 +50,6 @@ type Options struct {
 	ClientPort  int      // of every etcd; 0: 2379
 	PeerPort    int      // 0: 2380
 	EtcdArgs    []string // additional flags for every server
-	Env         []string // additional variables for every daemon and its server
 	Hooks       bool     // the group has the lifecycle hooks that a daemon completes
 	// Prepare writes files to the disk of an instance before each start of its daemon, and returns additional flags.
 	Prepare     func(i localcloud.Instance, disk string) ([]string, error)
@@ -230,7 +229,6 @@ func (r *Rig) newLauncher() (*localcloud.ProcessLauncher, error) {
 		cmd := exec.Command(r.options.Daemon, args...)
 		// On EC2 these durations cover load and the caches of resolvers. A cloud on loopback has neither.
 		cmd.Env = append(plainEnvironment(), "ETCD_APPLIANCE_UPGRADE_SOAK=1s", "ETCD_APPLIANCE_DNS_TTL=1s", "ETCD_APPLIANCE_DNS_PROPAGATION=0s")
-		cmd.Env = append(cmd.Env, r.options.Env...)
 		if r.options.CloudWatch { // earlier releases refuse the flag, and ignore the variable
 			cmd.Env = append(cmd.Env, "ETCD_APPLIANCE_LOG_GROUP="+r.LogGroup())
 		}

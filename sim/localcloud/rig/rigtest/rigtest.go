@@ -132,7 +132,6 @@ func Open(ctx context.Context, t *testing.T, o rig.Options) *rig.Rig {
 	}
 	if os.Getenv("E2E") != "all" && os.Getenv("BENCH") == "" { // else a cluster with its clients takes half a core
 		o.Look, o.WritePause = cmp.Or(o.Look, 300*time.Millisecond), cmp.Or(o.WritePause, 30*time.Millisecond)
-		o.Env = append([]string{"GOMAXPROCS=1"}, o.Env...) // on shared cores, waking a second thread costs etcd a tenth
 	}
 	o.Warn = func(err error) { t.Error(err) }
 	// Before most upgrades a member writes until etcd takes a snapshot. The default is 5000 entries, which takes longer than the upgrade.
