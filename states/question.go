@@ -19,7 +19,7 @@ type memory struct {
 	lost     time.Time // since when the quorum cannot return; zero while it can, or if that does not matter
 	stranded time.Time // since when its clients may be better off elsewhere; else zero
 	alone    time.Time // since when other servers may be the cluster; see watchForks
-	rivaled  time.Time // since when they look like it; else zero
+	rivaled  time.Time // since when a rival quorum is seen; else zero
 	forked   time.Time // when they proved to be; zero if they did not, and once the data is away
 	dropped  time.Time // the start of the last server that was stopped because its member was removed
 	unforced time.Time // the start of the last server that was shown not to be forced

@@ -44,7 +44,7 @@ func (t *turn) watchForks(v *verdict) {
 	}
 	if t.hasRival() && !t.isLearnerOfQuorum() {
 		v.rivaled = cmp.Or(t.rivaled, t.Now)
-		// The quorum may have returned since it was last missed, and then the rivals have joined this member.
+		// If the quorum has returned since the last read, the rivals may be new members of this cluster.
 		if !t.isStranded() || t.Cluster.At.After(v.rivaled) {
 			v.forked = t.Now
 		}

@@ -48,7 +48,7 @@ func (d *Dir) markedBy(rec record) string {
 func (d *Dir) markPath() string { return filepath.Join(d.etcd, "member", markName) }
 
 // swapped reports whether the data is not that of the member in the record. Records of older
-// releases name no member, nor does that of a member that is not yet a voter.
+// releases name no member. Neither does a record before its member is a voter.
 func (d *Dir) swapped(rec record, member uint64) bool {
 	if rec.Member == "" {
 		return rec.Fresh && d.hasRestoredSnapshot()

@@ -190,7 +190,7 @@ func ParseWait(text string) (time.Duration, error) {
 const hookPattern = `^[A-Za-z0-9\-_/]*$`
 
 func parseHook(text string) (string, error) {
-	if !matches(hookPattern, text) || len(text) > 255 { // a pattern that counts would cost every command 10 ms
+	if !matches(hookPattern, text) || len(text) > 255 { // {0,255} is slow to compile, and every command parses the defaults
 		return "", Refuse("is not the name of a lifecycle hook", "use up to 255 letters, digits, hyphens, underscores and slashes")
 	}
 	return text, nil

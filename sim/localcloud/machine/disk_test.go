@@ -14,7 +14,7 @@ var diskCases = []testCase{
 }
 
 // fill uses up the space of a file system. fallocate reserves most of it without writing, and dd writes until it is refused.
-// XFS needs free blocks of its own to allocate a range or to create a file, so fallocate leaves some.
+// XFS needs free blocks for metadata when it allocates a range or creates a file, so fallocate omits 16 MiB.
 func fill(t *testing.T, m *machine.Machine, dir string) {
 	t.Helper()
 	const most = "$(($(df --block-size=1M --output=avail . | tail -n 1) - 16))M"

@@ -66,7 +66,7 @@ func long(t *testing.T) {
 
 var shortTest sync.Mutex
 
-// short starts a test that takes a few minutes. These run one after the other, because more than
+// short starts a test that takes a few minutes. These run one at a time, because more than
 // three clusters would starve each other.
 func short(t *testing.T) {
 	t.Helper()
