@@ -37,14 +37,18 @@ CODE     = $(wildcard agent states effects sim cmd docs)
 # for users needs it, or the linker keeps 7 MB of unused calls.
 SDK     := github.com/aws/aws-sdk-go-v2/service/...
 QUICK   := -gcflags='$(SDK)=-l -dwarf=false'
-TOOLS   := go tool -modfile=cmd/tools/go.mod
-LINT    := go tool -modfile=$(CURDIR)/cmd/tools/lint/go.mod golangci-lint
+# For the code of tools: it compiles in about half the time. With -N the compiler fails on the schemas of EC2.
+PLAIN   := -N -l -dwarf=false
+# The pinned tools. go tool ignores -trimpath, so it would compile the standard library again.
+TOOLS   := .cache/tools
+LINT    := $(TOOLS)/golangci-lint
 
 # With TEST_RESULTS=DIR, as in .ci/run, each go test stores its results there, for make skips.
-# record stores the result (pass or skip) of a check that is not a go test.
+# record stores the result (pass or skip) of a check that is not a go test. make vet has run by then,
+# and with the other flags of go test, vet would read all dependencies again.
 ifdef TEST_RESULTS
-GO_TEST := $(TOOLS) gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg \
-	--hide-summary skipped,output --jsonfile "$$(mktemp '$(TEST_RESULTS)/XXXXXX.json')" --
+GO_TEST := go run -modfile=cmd/tools/go.mod gotest.tools/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg \
+	--hide-summary skipped,output --jsonfile "$$(mktemp '$(TEST_RESULTS)/XXXXXX.json')" -- -vet=off
 record   = echo '{"Action": "$(1)", "Package": "make", "Test": "$@"}' >'$(TEST_RESULTS)/$@.json'
 else
 GO_TEST := go test
@@ -144,15 +148,24 @@ $(ETCDUTL): cmd/etcdutl/go.mod cmd/etcdutl/go.sum
 	go build -C cmd/etcdutl -ldflags '-s -w' -o $(CURDIR)/$@.new go.etcd.io/etcd/etcdutl/v3
 	@mv -f $@.new $@
 
-# An S3 server that is not ours, for the tests of the archive.
-S3 := .cache/s3/versitygw
+$(addprefix $(TOOLS)/,apidiff govulncheck staticcheck): cmd/tools/go.mod cmd/tools/go.sum
+	go build -modfile=$< -ldflags '-s -w' -o $@ $$(go list -modfile=$< tool | grep '/$(@F)$$')
+	@touch $@
+
+$(LINT): cmd/tools/lint/go.mod cmd/tools/lint/go.sum
+	go build -modfile=$< -gcflags='github.com/...=$(PLAIN)' -ldflags '-s -w' -o $@ tool
+	@touch $@
+
+# An S3 server that is not ours, for the tests of the archive. Most of its code is for other backends, logins and notifications.
+S3        := .cache/s3/versitygw
+S3_UNUSED := aws/aws-sdk-go-v2/service Azure AzureAD go-ldap hashicorp nats-io rabbitmq segmentio
 .PHONY: s3
 s3: $(S3) ## build the S3 server of the archive's tests into .cache/s3 (once)
 
 $(S3): cmd/tools/s3/go.mod cmd/tools/s3/go.sum
 	$(call say,build versitygw)
 	@mkdir -p $(@D)
-	go build -C cmd/tools/s3 -ldflags '-s -w' -o $(CURDIR)/$@.new github.com/versity/versitygw/cmd/versitygw
+	go build -C cmd/tools/s3 $(S3_UNUSED:%=-gcflags='github.com/%/...=$(PLAIN)') -ldflags '-s -w' -o $(CURDIR)/$@.new github.com/versity/versitygw/cmd/versitygw
 	@mv -f $@.new $@
 
 # CoreDNS, for the test that connects it to a cluster.
@@ -173,15 +186,15 @@ define list-api
 	$(call say,build release $*)
 	@git cat-file -e '$*^{commit}' || { echo 'this clone lacks release $*: run git fetch --unshallow --tags' >&2; exit 1; }
 	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive '$*' | tar -x -C $(@D)/source
-	apidiff=$$($(TOOLS) -n apidiff) && cd $(@D)/source && GOFLAGS='$(WITH_TAGS)' "$$apidiff" -m -w ../api "$$(go list -m)"
+	cd $(@D)/source && GOFLAGS='$(WITH_TAGS)' $(CURDIR)/$(TOOLS)/apidiff -m -w ../api "$$(go list -m)"
 endef
 
-.cache/released/%/etcd-appliance .cache/released/%/api: cmd/tools/go.sum
+.cache/released/%/etcd-appliance .cache/released/%/api: $(TOOLS)/apidiff
 	$(list-api)
 	go build -C $(@D)/source $(TAGS) -ldflags '-s -w -X main.version=$*' -o ../etcd-appliance ./cmd/etcd-appliance
 	@rm -rf $(@D)/source
 
-.cache/released/$(FIRST)/api: .cache/released/%/api: cmd/tools/go.sum
+.cache/released/$(FIRST)/api: .cache/released/%/api: $(TOOLS)/apidiff
 	$(list-api)
 	@rm -rf $(@D)/source
 
@@ -345,7 +358,7 @@ skips: ## print the tests that all runs with TEST_RESULTS=DIR have skipped, and 
 CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
 	$(addprefix ./cmd/etcd-appliance/internal/,connect instance preflight status)
 # The generated clients of the SDK would take half of the time to compile.
-RACE := $(TAGS) -race -gcflags='$(SDK)=-race=false -l -dwarf=false'
+RACE := $(TAGS) -race -gcflags=all=-dwarf=false -gcflags='$(SDK)=-race=false -l -dwarf=false'
 # These repeat the goroutines of other tests with many inputs, and take as long as all the others.
 RACE_OMITS := TestSimulated_|TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData
 .PHONY: race race-daemon
@@ -387,7 +400,7 @@ sim-all: dev ## play every scenario with every single fault, or with SHARE=1/3 o
 	$(call say,run every scenario with every single fault$(if $(SHARE), in share $(SHARE)))
 	$(DEV) sim scenarios $(if $(SHARE),--shard $(SHARE))
 	$(call say,simulate $(N) clusters)
-	$(DEV) sim --seeds $(N)
+	$(DEV) sim --seeds $(N) $(ARGS)
 
 .PHONY: sim-deep
 sim-deep: dev ## play every scenario with every pair of faults: hours; ARGS='--for 10m' or --shard 3/16
@@ -472,12 +485,12 @@ vet:
 	go vet $(TAGS) ./...
 	go vet -C cmd/tools ./...
 
-lint:
+lint: $(TOOLS)/staticcheck $(LINT)
 	$(call say,staticcheck)
-	$(TOOLS) staticcheck $(TAGS) ./...
+	$(TOOLS)/staticcheck $(TAGS) ./...
 	$(call say,golangci-lint)
 	$(LINT) run --build-tags grpcnotrace ./...
-	cd cmd/tools && $(LINT) run ./...
+	cd cmd/tools && $(CURDIR)/$(LINT) run ./...
 
 # Not part of check, which needs only Go.
 .PHONY: workflows
@@ -488,10 +501,10 @@ workflows: ## check the GitHub workflows with actionlint, which make tools insta
 # A known vulnerability fails the check. An unreachable database only prints a
 # warning, so that the build also works in a closed network. VULNDB= names a mirror
 # (https:// or file://).
-vuln:
+vuln: $(TOOLS)/govulncheck
 	$(call say,govulncheck)
 	@code=0; \
-	out=$$($(TOOLS) govulncheck $(if $(VULNDB),-db $(VULNDB)) ./... 2>&1) || code=$$?; \
+	out=$$($(TOOLS)/govulncheck $(if $(VULNDB),-db $(VULNDB)) ./... 2>&1) || code=$$?; \
 	printf '%s\n' "$$out"; \
 	case "$$code:$$out" in \
 	0:*) $(call record,pass) ;; \

@@ -24,9 +24,9 @@ func built(t *testing.T, release, name string) string {
 
 func TestAPI_IsCompatible(t *testing.T) {
 	const module = "github.com/etcd-appliance/etcd-appliance"
+	apidiff := filepath.Join(Checkout(t), ".cache", "tools", "apidiff") // make has listed the releases with it
 	for _, release := range append(Releases(t), first) {
-		cmd := exec.CommandContext(t.Context(), "go", "tool", "-modfile=cmd/tools/go.mod",
-			"apidiff", "-m", "-incompatible", built(t, release, "api"), module)
+		cmd := exec.CommandContext(t.Context(), apidiff, "-m", "-incompatible", built(t, release, "api"), module)
 		var stderr bytes.Buffer
 		cmd.Dir, cmd.Stderr = Checkout(t), &stderr
 		out, err := cmd.Output() // the exit code is 0 if there are changes
