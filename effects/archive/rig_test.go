@@ -165,6 +165,14 @@ func etcdBinary(t testing.TB, name string) string {
 // versions are minors of etcd that can be archived.
 var versions = []string{"3.0", "3.2", "3.4", "3.5", "3.6", "3.7"}
 
+// outermost returns the oldest and the newest of some versions, or all of them with E2E=all.
+func outermost(list []string) []string {
+	if os.Getenv("E2E") == "all" {
+		return list
+	}
+	return []string{list[0], list[len(list)-1]}
+}
+
 // startEtcd starts a server of one member.
 func startEtcd(t testing.TB, version, dir string, flags ...string) (*program, string) {
 	client, peer := fmt.Sprintf("http://127.0.0.1:%d", freePort(t)), fmt.Sprintf("http://127.0.0.1:%d", freePort(t))
