@@ -118,7 +118,8 @@ func passes(t *testing.T, c *cluster) {
 
 func failsWithoutPermission(t *testing.T, c *cluster) {
 	defer cloud.Deny(c.group(), "CompleteLifecycleAction")()
-	out := c.operate(t, "drill --step-timeout 2m", 1, "FAILED: terminate a follower", "CompleteLifecycleAction.*AccessDenied")
+	// The replacement must have booted and called AWS before the step ends.
+	out := c.operate(t, "drill --step-timeout "+patience.String(), 1, "FAILED: terminate a follower", "CompleteLifecycleAction.*AccessDenied")
 	_, report, _ := strings.Cut(out, "--- report")
 	report, _, _ = strings.Cut(report, "--- end")
 	if detail := regexp.MustCompile(`i-0|\d+\.\d+\.\d+\.\d+|arn:|` + c.name + "|" + region + "|" + awsfake.AccountID).FindString(report); detail != "" {
