@@ -37,9 +37,10 @@ CODE     = $(wildcard agent states effects sim cmd docs)
 # for users needs it, or the linker keeps 7 MB of unused calls.
 SDK     := github.com/aws/aws-sdk-go-v2/service/...
 QUICK   := -gcflags='$(SDK)=-l -dwarf=false'
-# For the code of tools: it compiles in about half the time. With -N the compiler fails on the schemas of EC2.
-PLAIN   := -N -l -dwarf=false
-# The pinned tools. go tool ignores -trimpath, so it would compile the standard library again.
+# Halves the time to compile a tool. QUICK cannot use it: with -N the compiler fails on the EC2 SDK.
+UNOPTIMIZED := -N -l -dwarf=false
+# go build puts the pinned tools here. go tool ignores -trimpath, so it would compile the standard
+# library again.
 TOOLS   := .cache/tools
 LINT    := $(TOOLS)/golangci-lint
 
@@ -148,15 +149,17 @@ $(ETCDUTL): cmd/etcdutl/go.mod cmd/etcdutl/go.sum
 	go build -C cmd/etcdutl -ldflags '-s -w' -o $(CURDIR)/$@.new go.etcd.io/etcd/etcdutl/v3
 	@mv -f $@.new $@
 
-$(addprefix $(TOOLS)/,apidiff govulncheck staticcheck): cmd/tools/go.mod cmd/tools/go.sum
+# go build decides whether a tool is up to date, because a new Go version also outdates it.
+ANALYZERS := $(addprefix $(TOOLS)/,apidiff govulncheck staticcheck)
+.PHONY: $(ANALYZERS) $(LINT)
+$(ANALYZERS): cmd/tools/go.mod
 	go build -modfile=$< -ldflags '-s -w' -o $@ $$(go list -modfile=$< tool | grep '/$(@F)$$')
-	@touch $@
 
-$(LINT): cmd/tools/lint/go.mod cmd/tools/lint/go.sum
-	go build -modfile=$< -gcflags='github.com/...=$(PLAIN)' -ldflags '-s -w' -o $@ tool
-	@touch $@
+$(LINT): cmd/tools/lint/go.mod
+	go build -modfile=$< -gcflags='github.com/...=$(UNOPTIMIZED)' -ldflags '-s -w' -o $@ tool
 
-# An S3 server that is not ours, for the tests of the archive. Most of its code is for other backends, logins and notifications.
+# An S3 server that is not ours, for the tests of the archive. S3_UNUSED lists its dependencies for
+# other backends, authentication and notifications, which no test uses.
 S3        := .cache/s3/versitygw
 S3_UNUSED := aws/aws-sdk-go-v2/service Azure AzureAD go-ldap hashicorp nats-io rabbitmq segmentio
 .PHONY: s3
@@ -165,7 +168,7 @@ s3: $(S3) ## build the S3 server of the archive's tests into .cache/s3 (once)
 $(S3): cmd/tools/s3/go.mod cmd/tools/s3/go.sum
 	$(call say,build versitygw)
 	@mkdir -p $(@D)
-	go build -C cmd/tools/s3 $(S3_UNUSED:%=-gcflags='github.com/%/...=$(PLAIN)') -ldflags '-s -w' -o $(CURDIR)/$@.new github.com/versity/versitygw/cmd/versitygw
+	go build -C cmd/tools/s3 $(S3_UNUSED:%=-gcflags='github.com/%/...=$(UNOPTIMIZED)') -ldflags '-s -w' -o $(CURDIR)/$@.new github.com/versity/versitygw/cmd/versitygw
 	@mv -f $@.new $@
 
 # CoreDNS, for the test that connects it to a cluster.
@@ -189,12 +192,12 @@ define list-api
 	cd $(@D)/source && GOFLAGS='$(WITH_TAGS)' $(CURDIR)/$(TOOLS)/apidiff -m -w ../api "$$(go list -m)"
 endef
 
-.cache/released/%/etcd-appliance .cache/released/%/api: $(TOOLS)/apidiff
+.cache/released/%/etcd-appliance .cache/released/%/api: cmd/tools/go.sum | $(TOOLS)/apidiff
 	$(list-api)
 	go build -C $(@D)/source $(TAGS) -ldflags '-s -w -X main.version=$*' -o ../etcd-appliance ./cmd/etcd-appliance
 	@rm -rf $(@D)/source
 
-.cache/released/$(FIRST)/api: .cache/released/%/api: $(TOOLS)/apidiff
+.cache/released/$(FIRST)/api: .cache/released/%/api: cmd/tools/go.sum | $(TOOLS)/apidiff
 	$(list-api)
 	@rm -rf $(@D)/source
 

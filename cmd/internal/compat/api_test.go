@@ -24,7 +24,7 @@ func built(t *testing.T, release, name string) string {
 
 func TestAPI_IsCompatible(t *testing.T) {
 	const module = "github.com/etcd-appliance/etcd-appliance"
-	apidiff := filepath.Join(Checkout(t), ".cache", "tools", "apidiff") // make has listed the releases with it
+	apidiff := filepath.Join(Checkout(t), ".cache", "tools", "apidiff") // make released builds it
 	for _, release := range append(Releases(t), first) {
 		cmd := exec.CommandContext(t.Context(), apidiff, "-m", "-incompatible", built(t, release, "api"), module)
 		var stderr bytes.Buffer
