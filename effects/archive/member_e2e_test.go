@@ -100,11 +100,7 @@ func TestMember_IsUsedWithItsLog(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: real servers")
 	}
-	list := []string{"3.5", "3.7"}
-	if os.Getenv("E2E") == "all" {
-		list = versions[1:]
-	}
-	for _, version := range list {
+	for _, version := range sampleOf(versions[1:], "3.5", "3.7") {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			testMemberWithLog(t, version)

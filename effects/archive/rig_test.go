@@ -165,12 +165,12 @@ func etcdBinary(t testing.TB, name string) string {
 // versions are minors of etcd that can be archived.
 var versions = []string{"3.0", "3.2", "3.4", "3.5", "3.6", "3.7"}
 
-// outermost returns the oldest and the newest of some versions, or all of them with E2E=all.
-func outermost(list []string) []string {
+// sampleOf returns the versions that a test runs: the sample, or all of them with E2E=all.
+func sampleOf(all []string, sample ...string) []string {
 	if os.Getenv("E2E") == "all" {
-		return list
+		return all
 	}
-	return []string{list[0], list[len(list)-1]}
+	return sample
 }
 
 // startEtcd starts a server of one member.
