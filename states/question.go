@@ -57,6 +57,8 @@ type withdrawal struct {
 	began time.Time // since when only DNS and the claim delay the removal
 	done  time.Time // since when the record is known to lack its address; else zero
 	seen  bool      // the record was read with its address since the termination began
+
+	lastFailureAt time.Time // of a request that reads or changes the hosted zone
 }
 
 // revisionSample is the revision at a time, and the one of the sample before it.

@@ -10,10 +10,6 @@ import (
 // fix it.
 const abandonAfter = 15 * time.Minute
 
-// publishTimeout is how long a launch waits for its DNS records. Route53 may reject changes for
-// hours, and the group must not be blocked for that long.
-const publishTimeout = time.Hour
-
 // cannotServe returns why this instance cannot become a healthy voter, if the cause is on this instance, so that
 // another instance may succeed. It is empty while the first majority may still form, because every instance waits for
 // the same one; while a cluster has no quorum; while a learner receives its data, however long that takes; and for a

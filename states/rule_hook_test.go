@@ -154,3 +154,27 @@ func TestTermination_DelayedWhileServerCanRecover(t *testing.T) {
 		}
 	}
 }
+
+func TestTermination_OutlastsOutageOfRoute53(t *testing.T) {
+	const patience = 3 // minutes: propagation, TTL and one more
+	for _, failure := range []Failure{{Code: ZoneFailing}, {What: PublishDNSFailure}} {
+		for outage, want := range map[int]int{0: patience, 20: 20 + patience, 300: 60 + patience} {
+			d := launchingVoter(t, "propagation 60s", "state Leaving", "ending terminating", "hook terminating 900s",
+				"group desired 3: i-a running, i-b running, i-d leaving")
+			failure.Since = d.o.Now
+			minutes := 0
+			for ; minutes <= want; minutes++ {
+				if d.o.Failures, failure.At = nil, d.o.Now; minutes <= outage {
+					d.o.Failures = []Failure{failure}
+				}
+				if contains[RemoveMember](d.with(t, "fresh").decide(t)) {
+					break
+				}
+				d.with(t, "tick 1m")
+			}
+			if minutes != want {
+				t.Errorf("%s%s for %d minutes: stays for %d, want %d", failure.Code, failure.What, outage, minutes, want)
+			}
+		}
+	}
+}

@@ -174,12 +174,12 @@ func (t *turn) prepareRemoval(v *verdict) bool {
 	if !t.mayWait() {
 		return false
 	}
-	v.withdrawal = withdrawal{began: cmp.Or(t.withdrawal.began, t.Now), seen: t.withdrawal.seen}
+	v.withdrawal = withdrawal{began: cmp.Or(t.withdrawal.began, t.Now), seen: t.withdrawal.seen, lastFailureAt: t.lastDNSFailure()}
 	return t.withdrawFromDNS(v) || t.handOverClaim(v)
 }
 
-// claimReadWait is how long a leaving member waits for the claim to be read. Members must also be
-// replaced in an outage of Route53 or S3.
+// claimReadWait is how long a leaving member waits for the claim to be read, which is impossible in
+// an outage of Route53 or S3.
 const claimReadWait = 30 * time.Second
 
 // handOverClaim keeps this member until the claim lists a voter that stays, and reports whether it
@@ -268,6 +268,24 @@ func (t *turn) hasTriedDNSSince(moment time.Time) bool {
 	return hasFailed || !t.DNS.At.Before(moment)
 }
 
+// lastDNSFailure returns when a request for the hosted zone has last failed during the withdrawal.
+func (t *turn) lastDNSFailure() time.Time {
+	last := t.withdrawal.lastFailureAt
+	for i := range t.Failures {
+		if f := &t.Failures[i]; f.Code == ZoneFailing || f.What == PublishDNSFailure {
+			last = later(last, f.At)
+		}
+	}
+	return last
+}
+
+// deadline returns when a member leaves although DNS may name it. Route53 keeps serving its records
+// while its API fails, so each failure restarts the wait, for up to [publishTimeout].
+func (w *withdrawal) deadline(lifetime time.Duration) time.Time {
+	outage := later(w.began, w.lastFailureAt).Sub(w.began)
+	return w.began.Add(min(outage, publishTimeout) + lifetime + time.Minute)
+}
+
 // withdrawFromDNS removes a leaving member from DNS, and keeps it serving until the cached answers
 // of clients have expired. It gives up if the address cannot be withdrawn: Route53 may reject
 // changes for hours, and the record must not be empty.
@@ -289,7 +307,7 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 			v.needs.Cluster = restCluster
 		}
 		return left > 0
-	case t.hasTriedDNSSince(v.withdrawal.began.Add(lifetime + time.Minute)):
+	case t.hasTriedDNSSince(v.withdrawal.deadline(lifetime)):
 		return false
 	case read && t.isMigrating() && t.isLastOwnVoter(): // DNS lists no external member
 		return false
