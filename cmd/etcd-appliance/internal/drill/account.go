@@ -44,10 +44,9 @@ func (d *Drill) checkHooks(ctx context.Context) error {
 // refresh replaces all instances, as an update of the stack does.
 func (d *Drill) refresh(ctx context.Context) error {
 	groups := autoscaling.NewFromConfig(d.AWS)
-	oneMore := int32(100 + (99+d.size)/d.size) //nolint:gosec // at most 200
 	started, err := groups.StartInstanceRefresh(ctx, &autoscaling.StartInstanceRefreshInput{
 		AutoScalingGroupName: &d.Config.Group,
-		Preferences:          &types.RefreshPreferences{MinHealthyPercentage: aws.Int32(100), MaxHealthyPercentage: &oneMore, InstanceWarmup: aws.Int32(0)},
+		Preferences:          &types.RefreshPreferences{MinHealthyPercentage: aws.Int32(100), MaxHealthyPercentage: aws.Int32(100), InstanceWarmup: aws.Int32(0)},
 	})
 	if err != nil {
 		return err

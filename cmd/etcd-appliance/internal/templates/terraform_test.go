@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +19,7 @@ type terraform struct {
 	program, dir string
 	env          []string
 	resources    map[string]map[string]any // attributes by type, after apply
+	plan         string                    // as apply has printed it
 }
 
 func terraformOrTofu(t *testing.T) string {
@@ -86,8 +88,9 @@ func (tf *terraform) run(t *testing.T, args ...string) (code int, output string)
 // apply creates the resources, and returns the outputs.
 func (tf *terraform) apply(t *testing.T) map[string]string {
 	t.Helper()
-	if code, out := tf.run(t, "apply", "-input=false", "-auto-approve"); code != 0 {
-		t.Fatalf("terraform apply exits with %d:\n%s", code, out)
+	var code int
+	if code, tf.plan = tf.run(t, "apply", "-input=false", "-auto-approve"); code != 0 {
+		t.Fatalf("terraform apply exits with %d:\n%s", code, tf.plan)
 	}
 	text, err := os.ReadFile(filepath.Join(tf.dir, "terraform.tfstate"))
 	if err != nil {
@@ -317,7 +320,15 @@ func (tf *terraform) checkGroup(t *testing.T) {
 	t.Helper()
 	group := tf.resources["aws_autoscaling_group"]
 	hooks, refresh := group["initial_lifecycle_hook"].([]any), attribute(group, "instance_refresh", "preferences")
-	want := []string{fmt.Sprintf(`"%v": {Percent: %v, Instances: %v}`, group["min_size"], attribute(refresh, "max_healthy_percentage"), group["max_size"])}
+	// moto does not know the maintenance policy, so the state lacks it.
+	policy := regexp.MustCompile(`instance_maintenance_policy \{\W+max_healthy_percentage = (\d+)\W+min_healthy_percentage = 100\n`).FindStringSubmatch(tf.plan)
+	if policy == nil {
+		t.Fatalf("no maintenance policy that keeps all instances:\n%s", tf.plan)
+	}
+	want := []string{
+		fmt.Sprintf(`"%v": {Percent: %v, Instances: %v}`, group["min_size"], policy[1], group["max_size"]),
+		"Preferences:\n          MinHealthyPercentage: 100\n          MaxHealthyPercentage: 100\n",
+	}
 	for _, hook := range hooks {
 		want = append(want, fmt.Sprintf("- LifecycleHookName: %v\n          LifecycleTransition: %v\n          HeartbeatTimeout: %v\n          DefaultResult: %v\n",
 			attribute(hook, "name"), attribute(hook, "lifecycle_transition"), attribute(hook, "heartbeat_timeout"), attribute(hook, "default_result")))
@@ -327,12 +338,8 @@ func (tf *terraform) checkGroup(t *testing.T) {
 			t.Errorf("the stack does not have\n%s", text)
 		}
 	}
-	if len(hooks) != 2 || attribute(refresh, "min_healthy_percentage") != 100.0 {
+	if len(hooks) != 2 || attribute(refresh, "min_healthy_percentage") != 100.0 || attribute(refresh, "max_healthy_percentage") != 100.0 {
 		t.Errorf("%d hooks, instance refresh %v", len(hooks), refresh)
-	}
-	// moto does not know the maintenance policy.
-	if strings.Count(Terraform()["main.tf"], "min_healthy_percentage = 100\n") != 2 || strings.Count(Terraform()["main.tf"], "max_healthy_percentage = local.one_more\n") != 2 {
-		t.Error("the maintenance policy differs from the instance refresh")
 	}
 }
 

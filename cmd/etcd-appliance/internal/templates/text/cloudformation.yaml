@@ -589,13 +589,14 @@ Resources:
     Metadata:
       cfn-lint: {config: {ignore_checks: [E3016]}}
     # Every change of the launch template replaces the instances one by one: the
-    # new instance joins before the old one leaves.
+    # new instance joins before the old one leaves. AWS documents that for an
+    # explicit 100 and 100, but not how it rounds another maximum.
     UpdatePolicy:
       AutoScalingInstanceRefresh:
         Strategy: Rolling
         Preferences:
           MinHealthyPercentage: 100
-          MaxHealthyPercentage: !FindInMap [OneMore, !Ref InstanceCount, Percent]
+          MaxHealthyPercentage: 100
           InstanceWarmup: 0
     Properties:
       AutoScalingGroupName: !Sub etcd-cluster-${StackVersion}

@@ -186,7 +186,7 @@ Resources:
         Strategy: Rolling
         Preferences:
           MinHealthyPercentage: 100
-          MaxHealthyPercentage: 134
+          MaxHealthyPercentage: 100
           InstanceWarmup: 0
     Properties:
       AutoScalingGroupName: etcd-cluster-{{SenzaInfo.StackVersion}}

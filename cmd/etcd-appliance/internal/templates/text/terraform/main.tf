@@ -424,12 +424,13 @@ resource "aws_autoscaling_group" "cluster" {
   }
 
   # Every change of the launch template replaces the instances one by one: the new
-  # instance joins before the old one leaves.
+  # instance joins before the old one leaves. AWS documents that for an explicit
+  # 100 and 100, but not how it rounds another maximum.
   instance_refresh {
     strategy = "Rolling"
     preferences {
       min_healthy_percentage = 100
-      max_healthy_percentage = local.one_more
+      max_healthy_percentage = 100
       instance_warmup        = 0
     }
   }
