@@ -86,6 +86,9 @@ func (c *creation) apply(ctx context.Context) error {
 		return fmt.Errorf("create the stack: %w", err)
 	}
 	c.say("Creating the stack, which takes about ten minutes. If you interrupt this, run it again to resume.")
+	if c.parameters["Join"] != "" { // CloudFormation may wait for instances that the launching hook holds
+		c.say("The stack may not complete before its instances have joined. Once they run, continue in another terminal: docs/migrate.md")
+	}
 	return c.awaitCreation(ctx, &stack{Stack: types.Stack{StackId: out.StackId}})
 }
 
