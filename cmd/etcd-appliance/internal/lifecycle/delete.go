@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"maps"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -14,7 +14,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
@@ -32,6 +31,8 @@ type deletion struct {
 	stack *stack
 	group *group
 	left  retained
+
+	overrides parameters // see overridesOf
 }
 
 // Delete deletes a cluster.
@@ -56,6 +57,9 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		s.say("%s is already deleted.", r.Name)
 		d.showKept()
 		return nil
+	}
+	if d.overrides, err = s.overridesOf(ctx, d.stack, d.group); err != nil && d.keepsWrites() {
+		return err
 	}
 	if err := d.check(ctx); err != nil {
 		return err
@@ -94,18 +98,7 @@ func (d *deletion) check(ctx context.Context) error {
 	if _, err := d.newestArchived(ctx); err != nil {
 		return refuse("see etcd-appliance archive list --stack "+k.name+forceHint, "the archive cannot bring all data back: %w", err)
 	}
-	return d.checkKey(ctx)
-}
-
-// checkKey refuses if the next create would reuse a key that the cluster has replaced.
-func (d *deletion) checkKey(ctx context.Context) error {
-	name, _, _ := strings.Cut(d.group.tag(effects.KeyTag), " ")
-	key, err := d.key(ctx, name)
-	if key == nil || aws.ToString(key.Arn) == d.left.key {
-		return err
-	}
-	return refuse("run etcd-appliance update --stack "+d.stack.name+" --set AuthorityKeyArn="+aws.ToString(key.Arn)+" first",
-		"the cluster uses another CA key than its stack names, so a new stack would reject the clients' certificates")
+	return d.checkOverrides()
 }
 
 // newestArchived returns what a new cluster would restore.
@@ -245,17 +238,16 @@ func (d *deletion) drain(ctx context.Context) error {
 func (d *deletion) showKept() {
 	name := d.stack.name
 	if d.left.bucket != "" {
-		flags := ""
-		for _, p := range [][2]string{
-			{"StackVersion", d.stack.cluster()}, {"VpcId", d.stack.parameters["VpcId"]}, {"HostedZone", d.stack.parameters["HostedZone"]},
-			{"ArchiveBucket", d.left.bucket}, {"AuthorityKeyArn", d.left.key},
-		} {
-			if p[1] != "" && p[1] != name {
-				flags += " \\\n    --set " + p[0] + "=" + p[1]
-			}
+		all := parameters{
+			"VpcId": d.stack.parameters["VpcId"], "HostedZone": d.stack.parameters["HostedZone"], "ArchiveBucket": d.left.bucket, "AuthorityKeyArn": d.left.key,
+			"EtcdVersion": d.stack.parameters["EtcdVersion"], // the default may be too new for the data by then
 		}
-		d.say("To bring it back with its data:\n  etcd-appliance create %s", name)
-		d.say("After 90 days, CloudFormation no longer lists the stack and its settings. Then run:\n  etcd-appliance create %s%s", name, flags)
+		if d.stack.cluster() != name {
+			all["StackVersion"] = d.stack.cluster()
+		}
+		maps.Copy(all, d.overrides)
+		d.say("To bring it back with its data:\n  etcd-appliance create %s%s", name, d.overrides.flags(" "))
+		d.say("After 90 days, CloudFormation no longer lists the stack and its settings. Then run:\n  etcd-appliance create %s%s", name, all.flags(" \\\n    "))
 	}
 	d.say("To delete all that is left, within 90 days:\n  etcd-appliance delete --stack %s --purge", name)
 }

@@ -86,3 +86,32 @@ func TestDelete_LosesWritesOnlyOnRequest(t *testing.T) {
 		t.Error("the stack exists")
 	}
 }
+
+// roll and secure set tags of the group, which are deleted with it.
+func TestDelete_KeepsWhatTagsHaveChanged(t *testing.T) {
+	d := newDesk(t)
+	key, err := kms.NewFromConfig(d.session.aws).CreateKey(t.Context(), &kms.CreateKeyInput{KeySpec: "RSA_2048", KeyUsage: "SIGN_VERIFY"})
+	d.must(err)
+	d.running("Tls=off", "EtcdVersion=3.6")
+	d.session.DryRun = true
+	d.tag(effects.VersionTag, "3.7")
+	d.expect(d.delete(Deletion{}), "Keeps +the archive")
+	d.tag(effects.KeyTag, *key.KeyMetadata.KeyId)
+	flags := "--set AuthorityKeyArn=" + *key.KeyMetadata.Arn + " --set EtcdVersion=3.7 --set Tls=on"
+	d.expect(d.delete(Deletion{}), "!without TLS.*update --stack prod "+flags+" first")
+	d.session.DryRun = false
+	d.expect(d.delete(Deletion{Force: true}), "etcd-appliance create prod "+flags+"\n.*etcd-appliance create prod.*EtcdVersion=3.7.*Tls=on")
+	d.expect(d.create("EtcdVersion=3.7", "Tls=on", "AuthorityKeyArn="+*key.KeyMetadata.Arn), "etcd 3.7.*restored from.*https://")
+}
+
+func TestDelete_NamesAnUpdateThatEndsTheOverrides(t *testing.T) {
+	d := newDesk(t)
+	key, err := kms.NewFromConfig(d.session.aws).CreateKey(t.Context(), &kms.CreateKeyInput{KeySpec: "RSA_2048", KeyUsage: "SIGN_VERIFY"})
+	d.must(err)
+	d.running("Tls=off", "EtcdVersion=3.6", "CloudWatch=off")
+	d.tag(effects.VersionTag, "3.7")
+	d.tag(effects.KeyTag, *key.KeyMetadata.KeyId)
+	d.expect(d.update(set("EtcdVersion=3.7", "Tls=on", "AuthorityKeyArn="+*key.KeyMetadata.Arn)), "The stack is updated")
+	d.expect(d.delete(Deletion{Force: true}), "etcd-appliance create prod\n")
+	d.expect(d.create(), "etcd 3.7.*the existing "+*key.KeyMetadata.Arn+".*https://")
+}

@@ -217,3 +217,13 @@ func differences(from, to parameters) (lines []string) {
 	}
 	return lines
 }
+
+// flags returns the flags that set the parameters with a value, each after a separator.
+func (p parameters) flags(separator string) (text string) {
+	for _, name := range p.names() {
+		if p[name] != "" {
+			text += separator + "--set " + name + "=" + p[name]
+		}
+	}
+	return text
+}
