@@ -259,7 +259,7 @@ dist-test: ## build the release for this machine only, and test it
 machine-test: .cache/released/$(PREVIOUS)/etcd-appliance .cache/machines/base ## boot machines that install the release as on EC2, and test failures of machines
 	$(call say,machines)
 	cp $< .cache/machines/previous
-	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -parallel 8 -timeout $(if $(filter keep,$(MACHINES)),0,45m) $(TESTFLAGS) ./sim/localcloud/machine
+	MACHINES=$(or $(MACHINES),1) $(GO_TEST) -v -count=1 -parallel 8 -timeout $(if $(filter keep,$(MACHINES)),0,$(if $(E2E),65m,45m)) $(TESTFLAGS) ./sim/localcloud/machine
 
 # The modules of the Node example in docs/clients.md.
 CLIENTS := .cache/clients/node_modules/.package-lock.json

@@ -17,6 +17,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
@@ -69,6 +70,9 @@ func noteOutcome(cmd *cobra.Command, o operation.Outcome) {
 }
 
 func changesCluster(cmd *cobra.Command, args []string) bool {
+	if flagOf(cmd, relay.QueryFlag) != "" { // its sender records the command
+		return false
+	}
 	switch nameOf(cmd) {
 	case "roll", "secure", "rekey", "unlock", "recover", "drill", "kept delete", "admit",
 		"migrate trust", "migrate commit", "migrate finish", "migrate leave", "migrate cert":

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -26,6 +28,7 @@ type changeFlags struct {
 	stepTimeout time.Duration
 	also        []string // groups in other regions, as region=name
 	members     operator.Flags
+	observing
 }
 
 func (f *changeFlags) addFlags(flags *pflag.FlagSet) {
@@ -33,6 +36,7 @@ func (f *changeFlags) addFlags(flags *pflag.FlagSet) {
 	operator.AddAlso(flags, &f.also)
 	config.DurationVar(flags, &f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	f.addQueryFlag(flags)
 }
 
 // start runs a command with the configuration of the daemon of this instance, if that passes the check.
@@ -50,11 +54,15 @@ func (f *changeFlags) start(cmd *cobra.Command, check func(*config.Config) error
 	if err != nil {
 		return cli.UsageError(err)
 	}
+	if err := f.findObserver(cmd); err != nil {
+		return err
+	}
 	return run(cmd.Context(), &c, cmd.InOrStdin(), cmd.OutOrStdout())
 }
 
 // change changes how a running cluster uses TLS: it sets tags of the groups, which the daemons read, and shows the progress.
 type change struct {
+	observer  *relay.Observer // if set, it replaces etcd and endpoints
 	etcd      effects.Etcd
 	endpoints []string
 	groups    operator.Groups
@@ -67,8 +75,8 @@ type change struct {
 
 var errCanceled = errors.New("canceled: nothing was changed")
 
-// begin finds the groups and the members. Without TLS, the client is nil. The caller calls end after the change.
-func (s *change) begin(ctx context.Context, c *config.Config, f *changeFlags, client tlsfiles.Source, out io.Writer) (end func(), err error) {
+// begin finds the groups and the members. The caller calls end after the change.
+func (s *change) begin(ctx context.Context, c *config.Config, f *changeFlags, usesTLS bool, out io.Writer) (end func(), err error) {
 	if s.groups, err = operator.OpenGroups(ctx, c.Group, f.also); err != nil {
 		return nil, err
 	}
@@ -76,6 +84,17 @@ func (s *change) begin(ctx context.Context, c *config.Config, f *changeFlags, cl
 		return nil, err
 	}
 	s.out, s.timeout, s.shown = out, f.stepTimeout, map[string]string{}
+	if s.observer = f.observer; s.observer != nil {
+		return func() {}, nil
+	}
+	var client tlsfiles.Source
+	if usesTLS {
+		tls, err := operator.ClientTLS(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		client = tlsfiles.Fixed(tls)
+	}
 	if s.endpoints = f.members.Endpoints; len(s.endpoints) == 0 {
 		s.endpoints = s.groups.Members(ctx, c, client != nil)
 	}
@@ -85,8 +104,8 @@ func (s *change) begin(ctx context.Context, c *config.Config, f *changeFlags, cl
 }
 
 // confirmed shows what will happen, and asks for confirmation.
-func (s *change) confirmed(plan string, in io.Reader) bool {
-	return operator.Confirm(bufio.NewScanner(in), s.out, fmt.Sprintf("%s\nContinue with the group %s?", plan, s.groups[0].Name))
+func (s *change) confirmed(ctx context.Context, plan string, in io.Reader) bool {
+	return operator.ConfirmUntil(ctx, bufio.NewScanner(in), s.out, fmt.Sprintf("%s\nContinue with the group %s?", plan, s.groups[0].Name))
 }
 
 // order sets the tags that the daemons read.
@@ -95,21 +114,23 @@ func (s *change) order(ctx context.Context, tags map[string]string) error {
 		return err
 	}
 	fmt.Fprintln(s.out, "The group's tags are set.")
-	operator.AnnounceTags(ctx, s.etcd, s.endpoints, s.out)
+	_, err := s.announcement().Through(ctx, s.observer)
+	operator.WarnUnannounced(s.out, err)
 	return nil
 }
 
 // look reads the member list, and shows each member whose use of TLS has changed.
 func (s *change) look(ctx context.Context) ([]states.Member, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	list, err := s.etcd.Members(ctx, s.endpoints)
+	list, err := s.members().Through(ctx, s.observer)
 	if err != nil {
 		return nil, err
 	}
+	if len(list.Members) == 0 { // every step would count as done
+		return nil, errors.New("the member list is empty")
+	}
 	for i := range list.Members {
 		m := &list.Members[i]
-		if now := s.inspect(ctx, m); now != "" && s.shown[m.Key()] != now {
+		if now := list.TLS[m.ID]; now != "" && s.shown[m.Key()] != now {
 			s.shown[m.Key()] = now
 			fmt.Fprintf(s.out, "%s  %s: %s\n", time.Now().UTC().Format(time.TimeOnly), m.Key(), now)
 		}
@@ -122,18 +143,18 @@ func (s *change) watch(ctx context.Context, done func([]states.Member) bool) err
 	last, before := time.Now(), ""
 	for {
 		members, err := s.look(ctx)
-		lock, halted, lockErr := effects.ReadUpgrade(ctx, s.etcd, s.endpoints)
-		if err == nil && lockErr == nil && lock.Owner == "" && done(members) {
+		records, lockErr := s.locks().Through(ctx, s.observer)
+		if err == nil && lockErr == nil && records.Lock.Owner == "" && done(members) {
 			return nil
 		}
-		if lockErr == nil && halted.Owner != "" {
+		if halted := records.Halt; lockErr == nil && halted.Owner != "" {
 			return cli.WithHint(fmt.Errorf("the change failed on %s and is halted: %s", halted.Owner, halted.Why), "fix the cause, clear the halt with etcd-appliance unlock, and run the same command again")
 		}
 		if now := fmt.Sprint(s.shown); now != before {
 			before, last = now, time.Now()
 		}
 		if time.Since(last) > s.timeout {
-			return cli.WithHint(errors.Join(fmt.Errorf("no progress for %s", s.timeout), err), "run etcd-appliance status on an instance to see what is blocking the change")
+			return cli.WithHint(errors.Join(fmt.Errorf("no progress for %s", s.timeout), cmp.Or(err, lockErr)), "run etcd-appliance status to see what is blocking the change")
 		}
 		select {
 		case <-ctx.Done():

@@ -19,7 +19,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
-const drillElsewhere = "run it with --stack on a machine in the VPC that is not a member; etcd-appliance template drill-host creates one: docs/guarantees.md#run-a-failure-drill"
+const drillElsewhere = "the drill needs a machine in the VPC that is not a member; run it there with --stack, or create one with etcd-appliance template drill-host: docs/guarantees.md#run-a-failure-drill"
 
 func newDrillCommand() *cobra.Command {
 	var o drill.Options
@@ -32,8 +32,9 @@ and verify the archive, while a client writes through the cluster's DNS name.
 After each step, every member must have every acknowledged write.
 
 The command shows its plan and prompts for confirmation. It stops at the first
-failure, and prints a report that omits account details. Run it on a machine in
-the VPC that is not a member.`,
+failure, and prints a report that omits account details. It needs a machine in
+the VPC that is not a member. From outside the VPC, it runs through Systems
+Manager on the instance that etcd-appliance template drill-host creates.`,
 		Example: "  etcd-appliance drill --stack releaseetcd --total-loss",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -12,12 +12,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -45,10 +43,10 @@ so clients that still use them lose access. Do this immediately if the old key
 or a certificate is compromised.
 
 Requires permissions to describe the group and its instances, tag the group and
-read the public keys, and kms:Sign unless run as root on an instance. If you
-interrupt the command, run it again to resume.`,
-		Example: "  etcd-appliance rekey --group releaseetcd --new-key 1234abcd-12ab-34cd-56ef-1234567890ab\n" +
-			"  etcd-appliance rekey --group releaseetcd --new-key 1234abcd-12ab-34cd-56ef-1234567890ab --close-old",
+read the public keys, and kms:Sign unless it runs as root on an instance or
+through Systems Manager. If you interrupt the command, run it again to resume.`,
+		Example: "  etcd-appliance rekey --stack releaseetcd --new-key 1234abcd-12ab-34cd-56ef-1234567890ab\n" +
+			"  etcd-appliance rekey --stack releaseetcd --new-key 1234abcd-12ab-34cd-56ef-1234567890ab --close-old",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.start(cmd, f.check, f.run) },
 	}
@@ -88,16 +86,14 @@ func (f *rekeyFlags) run(ctx context.Context, c *config.Config, in io.Reader, ou
 	} else if r.old, err = otherKey(ctx, c, r.fresh); err != nil {
 		return err
 	}
-	tls, err := operator.ClientTLS(ctx, &with)
-	if err != nil {
-		return err
-	}
-	end, err := r.begin(ctx, c, &f.changeFlags, tlsfiles.Fixed(tls), out)
+	end, err := r.begin(ctx, &with, &f.changeFlags, true, out)
 	if err != nil {
 		return err
 	}
 	defer end()
-	r.inspect = r.trustOf
+	if r.inspect = r.trustOf; f.query != "" {
+		return r.respond(ctx, f.query)
+	}
 	if r.wanted, err = r.groups.Capacity(ctx); err != nil {
 		return fmt.Errorf("read the size of the group: %w", err)
 	}
@@ -179,7 +175,7 @@ func (r *rekeyer) run(ctx context.Context, closeOld, yes bool, in io.Reader) err
 	default:
 		steps = []states.Trust{r.old.Trust() + " " + only, only + " " + r.old.Trust()}
 	}
-	if !yes && !r.confirmed(r.plan(len(members), closeOld), in) {
+	if !yes && !r.confirmed(ctx, r.plan(len(members), closeOld), in) {
 		return errCanceled
 	}
 	for i, step := range steps {

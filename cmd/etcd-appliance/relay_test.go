@@ -15,8 +15,9 @@ func TestRelay_SendsNoSecretAndNoLocalFile(t *testing.T) {
 		{typed: "revert --user root:secret", refusal: "password"},
 		{typed: "revert --key key.pem", refusal: "--key names a file"},
 		{typed: "restore --cluster snapshot.db", refusal: "file on this machine"},
-		{typed: "roll --to 3.7 --replace", refusal: "your own AWS permissions"},
-		{typed: "rekey", refusal: "your own AWS permissions"},
+		{typed: "roll --to 3.7 --replace", sent: "roll --to=3.7 --replace"},
+		{typed: "rekey --key-file key.pem", refusal: "--key-file names a file"},
+		{typed: "migrate leave", refusal: "your own AWS permissions"},
 		{typed: "revert --prefix " + strings.Repeat("'", 9000), refusal: "longer than"},
 	} {
 		cmd, words, err := newRootCommand().Find(strings.Fields(c.typed))

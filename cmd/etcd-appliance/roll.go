@@ -38,6 +38,7 @@ type rollFlags struct {
 	also         []string // groups in other regions, as region=name
 	stepTimeout  time.Duration
 	daemon       config.Loader
+	observing
 }
 
 func newRollCommand() *cobra.Command {
@@ -60,9 +61,9 @@ in-place upgrade: the daemons complete it. To resume with --replace, run the
 same command again.
 
 Requires permissions to describe the group and its instances, to tag the group
-or terminate its instances, and to read the --bucket, if any. The hosted zone
-must be resolvable and the client ports reachable. On a cluster instance, only
---to is required.`,
+or terminate its instances, and to read the --bucket, if any. Without --stack,
+the hosted zone must be resolvable and the client ports reachable. On a cluster
+instance, only --to is required.`,
 		Example: "  etcd-appliance roll --to 3.7\n" +
 			"  etcd-appliance roll --stack releaseetcd --to 3.7\n" +
 			"  etcd-appliance roll --stack releaseetcd --to 3.7 --replace",
@@ -71,6 +72,9 @@ must be resolvable and the client ports reachable. On a cluster instance, only
 			c, err := f.cluster(cmd.Context(), cmd.Flags())
 			if err != nil {
 				return cli.UsageError(err)
+			}
+			if err := f.findObserver(cmd); err != nil {
+				return err
 			}
 			return f.run(cmd.Context(), &c, cmd.InOrStdin(), cmd.OutOrStdout())
 		},
@@ -103,6 +107,7 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 	addNameserver(flags, &f.nameserver)
 	config.DurationVar(flags, &f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	f.addQueryFlag(flags)
 }
 
 // cluster returns the settings that identify the cluster, from the flags and the configuration of this instance's daemon.
@@ -125,46 +130,59 @@ func (f *rollFlags) cluster(ctx context.Context, flags *pflag.FlagSet) (config.C
 	return c, nil
 }
 
-func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out io.Writer) error {
+// connect lets a roll reach the members from this machine, until the caller calls end.
+func (f *rollFlags) connect(ctx context.Context, c *config.Config, groups operator.Groups, o *roll.Options, out io.Writer) (end func(), err error) {
 	nameserver, err := nameserverOf(f.nameserver)
 	if err != nil && c.HostedZone != "" {
-		return cli.UsageError(cli.WithHint(err, "specify one with --nameserver"))
-	}
-	groups, err := operator.OpenGroups(ctx, c.Group, f.also)
-	if err != nil {
-		return err
+		return nil, cli.WithHint(err, "specify one with --nameserver")
 	}
 	tls, err := operator.MembersTLS(ctx, c)
 	if err != nil {
-		return cli.UsageError(err)
+		return nil, err
 	}
 	watcher := clusterview.New(clusterview.Target{
 		Groups: groups.Views(), DNS: nameserver, Cluster: cmp.Or(c.ClusterName, c.Group), Zone: c.HostedZone,
 		Bucket: c.Bucket, S3: &awsclient.Clients{}, TLS: tls, V2: true,
 		ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress,
 	})
-	defer watcher.Close()
 	etcd, closeEtcd := connect.Etcd(tlsfiles.Fixed(tls))
-	defer closeEtcd()
-	if err := f.check(ctx, groups); err != nil {
-		return err
+	o.Look, o.Locks = watcher.Look, locksOf(etcd)
+	o.Want = func(ctx context.Context, minor states.MinorVersion) error {
+		if err := groups.Tag(ctx, map[string]string{effects.VersionTag: minor.String()}); err != nil {
+			return err
+		}
+		v3 := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)}) // the v2 API has one key for all locks
+		defer v3.Close()
+		operator.WarnUnannounced(out, operator.AnnounceTags(ctx, v3, groups.Members(ctx, c, tls != nil)))
+		return nil
 	}
-	if !f.yes && !operator.Confirm(bufio.NewScanner(in), out, f.question(c.Group)) {
-		return errCanceled
+	return func() { closeEtcd(); watcher.Close() }, nil
+}
+
+func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out io.Writer) error {
+	groups, err := operator.OpenGroups(ctx, c.Group, f.also)
+	if err != nil {
+		return err
 	}
 	o := roll.Options{
 		To: f.to, Replace: f.replace, StepTimeout: f.stepTimeout, Pause: 500 * time.Millisecond,
-		Look: watcher.Look, Locks: locksOf(etcd), Show: roll.Lines(out),
-		Want: func(ctx context.Context, minor states.MinorVersion) error {
-			if err := groups.Tag(ctx, map[string]string{effects.VersionTag: minor.String()}); err != nil {
-				return err
-			}
-			v3 := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)}) // the v2 API has one key for all locks
-			defer v3.Close()
-			operator.AnnounceTags(ctx, v3, groups.Members(ctx, c, tls != nil), out)
-			return nil
-		},
-		Terminate: groups.Terminate,
+		Observer: f.observer, Show: roll.Lines(out), Terminate: groups.Terminate,
+	}
+	if f.observer == nil {
+		end, err := f.connect(ctx, c, groups, &o, out)
+		if err != nil {
+			return cli.UsageError(err)
+		}
+		defer end()
+	}
+	if f.query != "" {
+		return roll.Respond(ctx, &o, out, f.query)
+	}
+	if err := f.check(ctx, groups); err != nil {
+		return err
+	}
+	if !f.yes && !operator.ConfirmUntil(ctx, bufio.NewScanner(in), out, f.question(c.Group)) {
+		return errCanceled
 	}
 	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) && os.Getenv("TERM") != "dumb" {
 		o.Show = roll.Table(out, f.to)
@@ -177,8 +195,10 @@ func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out
 		return cli.WithHint(errors.New("interrupted: the daemons finish the step that they have started"), "to continue, run the same command again")
 	case err != nil:
 		var urls []string
-		for _, i := range watcher.Look(ctx).InService() {
-			urls = append(urls, i.Etcd.URL)
+		if f.observer == nil {
+			for _, i := range o.Look(ctx).InService() {
+				urls = append(urls, i.Etcd.URL)
+			}
 		}
 		return cli.WithHint(fmt.Errorf("the roll stopped: %w", err), operator.AccessHint(ctx, err, "fix the problem, then run the same command again to continue", urls...))
 	}

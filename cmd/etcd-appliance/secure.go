@@ -10,11 +10,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -41,8 +39,8 @@ restart once more and reject plain HTTP.
 Requires permissions to describe the group and its instances, and to tag the
 group. Ctrl-C does not cancel the change. Run the same command again to follow
 its progress.`,
-		Example: "  etcd-appliance secure --group releaseetcd --authority-key alias/etcd-releaseetcd\n" +
-			"  etcd-appliance secure --group releaseetcd --authority-key alias/etcd-releaseetcd --close-http",
+		Example: "  etcd-appliance secure --stack releaseetcd --authority-key alias/etcd-releaseetcd\n" +
+			"  etcd-appliance secure --stack releaseetcd --authority-key alias/etcd-releaseetcd --close-http",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.start(cmd, f.check, f.run) },
 	}
@@ -67,21 +65,18 @@ func (f *secureFlags) run(ctx context.Context, c *config.Config, in io.Reader, o
 	if _, err := connect.Key(ctx, c.TLS.SigningKey()); err != nil {
 		return err
 	}
-	target, client := states.PeersEncrypted, tlsfiles.Source(nil)
-	if f.closeHTTP { // before that, the members serve HTTP too
-		target = states.Encrypted
-		tls, err := operator.ClientTLS(ctx, c)
-		if err != nil {
-			return err
-		}
-		client = tlsfiles.Fixed(tls)
+	s := securer{target: states.PeersEncrypted, key: c.TLS.AuthorityKey}
+	if f.closeHTTP {
+		s.target = states.Encrypted
 	}
-	s := securer{target: target, key: c.TLS.AuthorityKey}
-	end, err := s.begin(ctx, c, &f.changeFlags, client, out)
+	end, err := s.begin(ctx, c, &f.changeFlags, f.closeHTTP, out) // before that, the members serve HTTP too
 	if err != nil {
 		return err
 	}
 	defer end()
+	if s.inspect = encryptionOf; f.query != "" {
+		return s.respond(ctx, f.query)
+	}
 	return s.run(ctx, f.yes, in)
 }
 
@@ -92,8 +87,9 @@ type securer struct {
 	target states.Encryption
 }
 
+func encryptionOf(_ context.Context, m *states.Member) string { return m.Encryption.String() }
+
 func (s *securer) run(ctx context.Context, yes bool, in io.Reader) error {
-	s.inspect = func(_ context.Context, m *states.Member) string { return m.Encryption.String() }
 	members, err := s.look(ctx)
 	if err != nil {
 		return cli.WithHint(fmt.Errorf("read the member list: %w", err), "a cluster that accepts only TLS is already secured; otherwise specify a running member with --endpoints")
@@ -107,7 +103,7 @@ func (s *securer) run(ctx context.Context, yes bool, in io.Reader) error {
 			return err
 		}
 	}
-	if least < s.target && !yes && !s.confirmed(s.plan(len(members)), in) {
+	if least < s.target && !yes && !s.confirmed(ctx, s.plan(len(members)), in) {
 		return errCanceled
 	}
 	if least < s.target {
@@ -132,9 +128,13 @@ func (s *securer) run(ctx context.Context, yes bool, in io.Reader) error {
 
 // checkVersion returns an error if a member runs a version with which the daemons would only wait.
 func (s *securer) checkVersion(ctx context.Context) error {
-	for _, endpoint := range s.endpoints {
-		if status, err := s.etcd.Status(ctx, endpoint); err == nil && status.Version.MinorOf().Less(states.FirstEncryptable) {
-			return cli.WithHint(fmt.Errorf("%s runs etcd %s, but enabling TLS on a running cluster requires %s or later", endpoint, status.Version, states.FirstEncryptable),
+	versions, err := s.versions().Through(ctx, s.observer)
+	if err != nil {
+		return fmt.Errorf("read the members' versions: %w", err)
+	}
+	for endpoint, version := range versions {
+		if version.MinorOf().Less(states.FirstEncryptable) {
+			return cli.WithHint(fmt.Errorf("%s runs etcd %s, but enabling TLS on a running cluster requires %s or later", endpoint, version, states.FirstEncryptable),
 				fmt.Sprintf("upgrade it first: etcd-appliance roll --to %s", states.FirstEncryptable))
 		}
 	}

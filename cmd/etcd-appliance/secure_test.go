@@ -34,7 +34,7 @@ func TestSecure_RefusesOldVersions(t *testing.T) {
 	} {
 		s := securer{target: states.PeersEncrypted}
 		s.etcd, s.endpoints, s.out, s.shown = oldCluster{version: version}, []string{"http://10.0.0.1:2379"}, io.Discard, map[string]string{}
-		s.groups = make(operator.Groups, 1)
+		s.groups, s.inspect = make(operator.Groups, 1), encryptionOf
 		err := s.run(t.Context(), false, strings.NewReader(""))
 		if err == nil || !strings.Contains(err.Error()+cli.HintOf(err), want) {
 			t.Errorf("%s: %v, want %q", version, err, want)

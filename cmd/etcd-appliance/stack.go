@@ -71,13 +71,13 @@ func forOperators(parent string, commands ...*cobra.Command) []*cobra.Command {
 		}
 		c.RunE = func(cmd *cobra.Command, args []string) error {
 			notHere, err := useStack(cmd, cmp.Or(*name, defaultStackOf(cmd)))
+			cmd.SetContext(context.WithValue(cmd.Context(), notHereKey{}, notHere))
 			switch {
 			case err != nil:
 				return err
 			case notHere != nil && cmd.Name() == "admit": // it keeps the private key on this machine
-				cmd.SetContext(context.WithValue(cmd.Context(), notHereKey{}, notHere))
 				return run(cmd, args)
-			case notHere != nil:
+			case notHere != nil && !needsCaller(cmd):
 				return relayed(cmd, args, notHere, cmd.OutOrStdout())
 			}
 			c, _ := config.Of(cmd.Flags()) // a command that needs the settings returns the error

@@ -1,18 +1,19 @@
 package machine_test
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,18 +33,22 @@ type laptop struct {
 	dir     string
 }
 
+var laptopNetwork = sync.OnceValues(machine.Laptop)
+
+func laptopOf(t *testing.T, c *cluster) *laptop {
+	t.Helper()
+	enter, err := laptopNetwork()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &laptop{cluster: c, program: append(slices.Clone(enter), cmp.Or(os.Getenv("INSTALLED"), product)), dir: t.TempDir()}
+}
+
 // TestLaptop runs the whole life of a cluster with the commands of the README. With INSTALLED, it
 // uses that program, which builds its own release.
 func TestLaptop(t *testing.T) {
 	short(t)
-	enter, err := machine.Laptop()
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := &laptop{
-		cluster: &cluster{name: "prod", parameters: map[string]string{"HostedZone": "etcd-prod.internal"}, stopWatching: func() {}},
-		program: append(enter, cmp.Or(os.Getenv("INSTALLED"), product)), dir: t.TempDir(),
-	}
+	l := laptopOf(t, &cluster{name: "prod", parameters: map[string]string{"HostedZone": "etcd-prod.internal"}, stopWatching: func() {}})
 	if os.Getenv("INSTALLED") == "" {
 		l.release = []string{"--release", release}
 	}
@@ -86,6 +91,32 @@ func (l *laptop) run(t *testing.T, input string, code int, pattern string, args 
 	t.Logf("$ etcd-appliance %s\n%s", strings.Join(args, " "), out)
 	if cmd.ProcessState.ExitCode() != code || !regexp.MustCompile("(?s)"+pattern).Match(out) {
 		t.Fatalf("%v, want the exit code %d and %s", err, code, pattern)
+	}
+}
+
+// signalAt signals a command once it has printed a text, and waits for its end.
+func (l *laptop) signalAt(t *testing.T, text string, signal os.Signal, args ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	defer cancel()
+	cmd := l.command(ctx, args...)
+	_, inErr := cmd.StdinPipe() // it stays open, as a terminal does
+	out, outErr := cmd.StdoutPipe()
+	cmd.Stderr = cmd.Stdout
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	var before, after strings.Builder
+	for !strings.HasSuffix(before.String(), text) {
+		if _, err := io.CopyN(&before, out, 1); err != nil {
+			t.Fatalf("%v without %q:\n%s", cmd.Wait(), text, &before)
+		}
+	}
+	signalErr := cmd.Process.Signal(signal)
+	_, readErr := io.Copy(&after, out)
+	t.Logf("$ etcd-appliance %s\n%s[%s]%s\n%v", strings.Join(args, " "), &before, signal, &after, cmd.Wait())
+	if err := errors.Join(signalErr, readErr, ctx.Err()); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -163,17 +194,7 @@ func (l *laptop) recovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, patience, machines[2], "curl -s http://127.0.0.1:2381/status | grep -q 'for good'")
-	cmd := l.command(t.Context(), "recover", "--stack", "prod")
-	_, inErr := cmd.StdinPipe() // it stays open, as a terminal does
-	out, outErr := cmd.StdoutPipe()
-	cmd.Stderr = cmd.Stdout
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
-	said, err := bufio.NewReader(out).ReadString('?')
-	if _, _ = cmd.Process.Kill(), cmd.Wait(); err != nil {
-		t.Fatalf("no prompt: %v\n%s", err, said)
-	}
+	l.signalAt(t, "?", os.Kill, "recover", "--stack", "prod")
 	l.run(t, "y\n", 0, "resuming the same command, which was started on "+machines[2].ID+".*Keeps +all writes.*The new cluster is serving", "recover", "--stack", "prod")
 	l.until(t, patience, func(v *clusterview.View) error { return v.Settled(3) })
 	l.intact(t)

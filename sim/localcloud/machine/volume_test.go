@@ -24,7 +24,7 @@ var volumeCases = []testCase{
 
 func TestVolumeOfContainer(t *testing.T) {
 	short(t)
-	runCases(t, map[string]string{"Source": image, "SourceSha256": "none"}, volumeCases...)
+	runCases(t, map[string]string{"Source": image, "SourceSha256": "none"}, append(volumeCases, testCase{"commands reach the container", reachesContainer})...)
 }
 
 func TestVolume(t *testing.T) {

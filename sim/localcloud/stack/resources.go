@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
@@ -36,6 +37,7 @@ func init() { // not in the declaration, because the functions refer to the tabl
 	kinds = map[string]kind{
 		groupType:                        {createGroup, updateGroup},
 		"AWS::CloudWatch::Alarm":         {createAlarm, nil},
+		"AWS::EC2::Instance":             {createInstance, nil},
 		"AWS::EC2::LaunchTemplate":       {createLaunchTemplate, updateLaunchTemplate},
 		"AWS::EC2::SecurityGroup":        {createSecurityGroup, updateSecurityGroup},
 		"AWS::EC2::SecurityGroupIngress": {createIngress, nil},
@@ -174,6 +176,9 @@ func (s *Stack) launchTemplateData(id string) (*ec2types.RequestLaunchTemplateDa
 		return nil, err
 	}
 	data := p.fields("LaunchTemplateData")
+	if s.typeOf(id) == "AWS::EC2::Instance" {
+		data = p
+	}
 	return &ec2types.RequestLaunchTemplateData{UserData: data.text("UserData"), SecurityGroupIds: data.texts("SecurityGroupIds")}, nil
 }
 
@@ -200,6 +205,35 @@ func updateLaunchTemplate(s *Stack, id string) error {
 	}
 	s.resources[id]["LatestVersionNumber"] = strconv.FormatInt(*out.LaunchTemplateVersion.VersionNumber, 10)
 	return nil
+}
+
+// createInstance creates a group of one, because the fake launches instances only through groups.
+func createInstance(s *Stack, id string) (attributes, error) {
+	p, err := s.properties(id)
+	if err != nil {
+		return nil, err
+	}
+	template, err := createLaunchTemplate(s, id)
+	if err != nil {
+		return nil, err
+	}
+	in := &autoscaling.CreateAutoScalingGroupInput{
+		AutoScalingGroupName: aws.String(s.nameOf(id)), MinSize: aws.Int32(1), MaxSize: aws.Int32(1), AvailabilityZones: []string{s.aws.Region + "a"},
+		LaunchTemplate: &astypes.LaunchTemplateSpecification{LaunchTemplateId: aws.String(template["Ref"])},
+	}
+	for _, tag := range p.list("Tags") {
+		in.Tags = append(in.Tags, astypes.Tag{Key: tag.text("Key"), Value: tag.text("Value"), PropagateAtLaunch: aws.Bool(true)})
+	}
+	if _, err := autoscaling.NewFromConfig(s.aws).CreateAutoScalingGroup(s.ctx, in); err != nil {
+		return nil, err
+	}
+	out, err := ec2.NewInstanceExistsWaiter(ec2.NewFromConfig(s.aws)).WaitForOutput(s.ctx, &ec2.DescribeInstancesInput{
+		Filters: []ec2types.Filter{{Name: aws.String("tag:aws:autoscaling:groupName"), Values: []string{s.nameOf(id)}}},
+	}, time.Minute)
+	if err != nil {
+		return nil, err
+	}
+	return attributes{"Ref": *out.Reservations[0].Instances[0].InstanceId}, nil
 }
 
 func createGroup(s *Stack, id string) (attributes, error) {

@@ -146,17 +146,26 @@ func (g Groups) Shrink(ctx context.Context, size int32) error {
 	return nil
 }
 
-// Terminate terminates an instance, which its group replaces. Only its own group can do that, so each is tried.
-func (g Groups) Terminate(ctx context.Context, instance string) (err error) {
-	for _, one := range g {
-		_, err = one.clients.TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
-			InstanceId: &instance, ShouldDecrementDesiredCapacity: aws.Bool(false),
-		})
-		if err == nil {
-			return nil
+// Terminate terminates an instance of the groups, which its group replaces. Auto Scaling would accept
+// an instance of any group in the account, and the ID can come from another machine.
+func (g Groups) Terminate(ctx context.Context, instance string) error {
+	all, err := g.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	for i, one := range g {
+		if hasInstance(&all[i], instance) {
+			_, err := one.clients.TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
+				InstanceId: &instance, ShouldDecrementDesiredCapacity: aws.Bool(false),
+			})
+			return err
 		}
 	}
-	return err
+	return fmt.Errorf("%q is not an instance of the cluster", instance)
+}
+
+func hasInstance(g *types.AutoScalingGroup, id string) bool {
+	return slices.ContainsFunc(g.Instances, func(i types.Instance) bool { return aws.ToString(i.InstanceId) == id })
 }
 
 // Members returns the client URLs of all instances of the groups; with tls, also those with https.
@@ -176,12 +185,16 @@ func (g Groups) Members(ctx context.Context, c *config.Config, tls bool) (urls [
 	return urls
 }
 
-// AnnounceTags asks the daemons to read the tags now. A failure only delays the change, so it is
-// printed and not returned.
-func AnnounceTags(ctx context.Context, etcd effects.Etcd, endpoints []string, out io.Writer) {
+// AnnounceTags asks the daemons to read the tags now.
+func AnnounceTags(ctx context.Context, etcd effects.Etcd, endpoints []string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if err := effects.AnnounceTags(ctx, etcd, endpoints); err != nil {
+	return effects.AnnounceTags(ctx, etcd, endpoints)
+}
+
+// WarnUnannounced prints an error of [AnnounceTags], which only delays the change.
+func WarnUnannounced(out io.Writer, err error) {
+	if err != nil {
 		fmt.Fprintf(out, "The daemons can take five minutes to read the tags (--tag-interval), because notifying them through etcd failed: %v\n", err)
 	}
 }

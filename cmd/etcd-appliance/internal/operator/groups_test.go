@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
@@ -42,5 +43,26 @@ func TestSettings_AreCompletedOnInstance(t *testing.T) {
 	elsewhere := config.Config{DataDir: t.TempDir(), HostedZone: "example.org"}
 	if err := errors.Join(FindGroup(t.Context(), &elsewhere), NameZone(t.Context(), &elsewhere)); err != nil || elsewhere.Group != "" || elsewhere.HostedZone != "example.org" {
 		t.Errorf("elsewhere: group %q, zone %q, %v", elsewhere.Group, elsewhere.HostedZone, err)
+	}
+}
+
+func TestTerminate_RefusesInstanceOfAnotherGroup(t *testing.T) {
+	instance := instancetest.OnInstance(t)
+	settings, err := awsclient.Settings(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := autoscaling.NewFromConfig(settings).CreateAutoScalingGroup(t.Context(), &autoscaling.CreateAutoScalingGroupInput{
+		AutoScalingGroupName: aws.String("other"), MinSize: aws.Int32(0), MaxSize: aws.Int32(0),
+		LaunchConfigurationName: aws.String("any"), AvailabilityZones: []string{settings.Region + "a"},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	other, own := group{"other", &awsclient.Clients{}}, group{"releaseetcd", &awsclient.Clients{}}
+	if err := (Groups{other}).Terminate(t.Context(), instance.ID); err == nil || !strings.Contains(err.Error(), "not an instance of the cluster") {
+		t.Errorf("another cluster: %v", err)
+	}
+	if err := (Groups{other, own}).Terminate(t.Context(), instance.ID); err != nil {
+		t.Errorf("its cluster: %v", err)
 	}
 }

@@ -108,7 +108,7 @@ func isHere(g *types.AutoScalingGroup, c *config.Config) bool {
 		return false
 	}
 	if id := datadir.Peek(c.DataDir).Inspect().Name; id != "" {
-		return slices.ContainsFunc(g.Instances, func(i types.Instance) bool { return aws.ToString(i.InstanceId) == id })
+		return hasInstance(g, id)
 	}
 	return *g.AutoScalingGroupName == cmp.Or(c.Group, GroupPrefix+c.ClusterName)
 }
@@ -152,31 +152,45 @@ func userDataOf(ctx context.Context, settings aws.Config, g *types.AutoScalingGr
 }
 
 // Refresh reads which instances run. Auto Scaling notices a terminated one only after minutes, so it queries EC2.
-func (s *Stack) Refresh(ctx context.Context) error {
+func (s *Stack) Refresh(ctx context.Context) (err error) {
 	if s.instances = nil; s.Group == "" {
 		return nil
 	}
+	s.instances, err = s.running(ctx, "aws:autoscaling:groupName", s.Group)
+	return err
+}
+
+// DrillHosts returns the IDs of the instances that the template drill-host has created for a cluster.
+func (s *Stack) DrillHosts(ctx context.Context, cluster string) ([]string, error) {
+	hosts, err := s.running(ctx, "Name", "etcd-drill-"+cluster)
+	return idsOf(hosts), err
+}
+
+// running returns the running instances with a tag, the oldest first.
+func (s *Stack) running(ctx context.Context, tag, value string) (found []ec2types.Instance, err error) {
 	pages := ec2.NewDescribeInstancesPaginator(&s.clients, &ec2.DescribeInstancesInput{Filters: []ec2types.Filter{
-		{Name: aws.String("tag:aws:autoscaling:groupName"), Values: []string{s.Group}},
+		{Name: aws.String("tag:" + tag), Values: []string{value}},
 		{Name: aws.String("instance-state-name"), Values: []string{"running"}},
 	}})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return fmt.Errorf("list the instances of %s: %w", s.Group, err)
+			return nil, fmt.Errorf("list the instances of %s: %w", value, err)
 		}
 		for _, r := range page.Reservations {
-			s.instances = append(s.instances, r.Instances...)
+			found = append(found, r.Instances...)
 		}
 	}
-	slices.SortStableFunc(s.instances, func(a, b ec2types.Instance) int { return aws.ToTime(a.LaunchTime).Compare(aws.ToTime(b.LaunchTime)) })
-	return nil
+	slices.SortStableFunc(found, func(a, b ec2types.Instance) int { return aws.ToTime(a.LaunchTime).Compare(aws.ToTime(b.LaunchTime)) })
+	return found, nil
 }
 
 // Instances returns the IDs of the running instances, the oldest first.
-func (s *Stack) Instances() (ids []string) {
-	for i := range s.instances {
-		ids = append(ids, aws.ToString(s.instances[i].InstanceId))
+func (s *Stack) Instances() []string { return idsOf(s.instances) }
+
+func idsOf(instances []ec2types.Instance) (ids []string) {
+	for i := range instances {
+		ids = append(ids, aws.ToString(instances[i].InstanceId))
 	}
 	return ids
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -26,6 +27,8 @@ type Options struct {
 	Look func(context.Context) *clusterview.View
 	// Locks reads the records of the upgrade lock and of a halted upgrade through any of the client URLs.
 	Locks func(ctx context.Context, endpoints []string) (lock, halt states.UpgradeLock, err error)
+	// Observer, if set, replaces Look and Locks with those of an instance.
+	Observer *relay.Observer
 	// Want configures the minor that the instances of the group are to run. It is called once, unless Replace is set.
 	Want func(ctx context.Context, minor states.MinorVersion) error
 	// Terminate makes the group terminate an instance and launch another.
@@ -197,8 +200,11 @@ func (r *roller) progress(now *Look) {
 	}
 }
 
-func (r *roller) look(ctx context.Context) *Look {
-	now := &Look{View: r.Look(ctx)}
+func (o *Options) look(ctx context.Context) *Look {
+	if o.Observer != nil {
+		return o.lookThroughInstance(ctx)
+	}
+	now := &Look{View: o.Look(ctx)}
 	var endpoints []string
 	for _, i := range now.InService() {
 		if i.Etcd.Serves {
@@ -209,7 +215,7 @@ func (r *roller) look(ctx context.Context) *Look {
 		now.LockErr = errors.New("no member is serving")
 		return now
 	}
-	now.Lock, now.Halt, now.LockErr = r.Locks(ctx, endpoints)
+	now.Lock, now.Halt, now.LockErr = o.Locks(ctx, endpoints)
 	return now
 }
 

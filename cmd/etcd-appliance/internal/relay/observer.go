@@ -1,0 +1,111 @@
+package relay
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// QueryFlag makes a command print the result of one named query, instead of doing its work.
+const QueryFlag = "query"
+
+// Observer reaches the members through any instance, for a command that stays on this machine
+// because it needs the caller's AWS permissions. The instance keeps no state, so it may be replaced
+// meanwhile.
+type Observer struct {
+	Args      []string                                // the command line, with flags only
+	Instance  string                                  // is tried first, and becomes the last one that has responded
+	Instances func(context.Context) ([]string, error) // that are running now
+	Shell     Shell
+}
+
+// Check returns [ErrUnavailable] unless an instance accepts queries.
+func (o *Observer) Check(ctx context.Context) error {
+	// With --help, only the flags are checked.
+	_, err := o.run(ctx, "--"+QueryFlag+"=check", "--help")
+	switch {
+	case err == nil:
+		return nil
+	case strings.Contains(err.Error(), "--"+QueryFlag):
+		return fmt.Errorf("%w: the release on the instances is too old; etcd-appliance update --release self replaces it", ErrUnavailable)
+	}
+	return fmt.Errorf("%w: %w", ErrUnavailable, err)
+}
+
+// run returns the output of the first instance on which the command succeeds, or the first error.
+func (o *Observer) run(ctx context.Context, flags ...string) (output []byte, firstErr error) {
+	script := functions + call(slices.Concat([]string{"query"}, o.Args, flags)...)
+	succeeds := func(instance string) bool {
+		text, err := o.Shell(ctx, instance, script)
+		if err == nil {
+			output, err = unpack(text)
+		}
+		if err != nil {
+			firstErr = cmp.Or(firstErr, fmt.Errorf("%s: %w", instance, err))
+		}
+		return err == nil
+	}
+	tried := o.Instance
+	if tried != "" && succeeds(tried) {
+		return output, nil
+	}
+	o.Instance = ""
+	running, err := o.Instances(ctx)
+	for _, instance := range running {
+		if instance != tried && succeeds(instance) {
+			o.Instance = instance
+			return output, nil
+		}
+	}
+	return nil, cmp.Or(firstErr, err, errors.New("no instance is running"))
+}
+
+// Query is a request to the members that is safe to repeat. Its name and the JSON fields of T pass
+// between releases, so they must stay.
+type Query[T any] struct {
+	Name string
+	Run  func(context.Context) (T, error)
+}
+
+// Through runs the query on an instance, or on this machine if the observer is nil.
+func (q Query[T]) Through(ctx context.Context, o *Observer) (result T, err error) {
+	if o == nil {
+		return q.Run(ctx)
+	}
+	output, err := o.run(ctx, "--"+QueryFlag+"="+q.Name)
+	if err != nil {
+		return result, err
+	}
+	if err := json.Unmarshal(output, &result); err != nil {
+		return result, fmt.Errorf("unexpected response from %s: %w", o.Instance, err)
+	}
+	return result, nil
+}
+
+// Responder is a [Query] with any type of result.
+type Responder interface {
+	name() string
+	result(context.Context) (any, error)
+}
+
+func (q Query[T]) name() string { return q.Name }
+
+func (q Query[T]) result(ctx context.Context) (any, error) { return q.Run(ctx) }
+
+// Respond is the instance's side of [Query.Through]. It prints the result of the named query.
+func Respond(ctx context.Context, out io.Writer, name string, queries ...Responder) error {
+	i := slices.IndexFunc(queries, func(q Responder) bool { return q.name() == name })
+	if i < 0 {
+		return fmt.Errorf("this release has no query %q", name)
+	}
+	result, err := queries[i].result(ctx)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(result)
+}

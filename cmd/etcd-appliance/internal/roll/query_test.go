@@ -1,0 +1,65 @@
+package roll
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// fromLaptop returns the options of a roll that sees the cluster only through instances with these options.
+func (c *cluster) fromLaptop(there Options) Options {
+	o := c.options(true)
+	o.Look, o.Locks, o.Observer = nil, nil, &relay.Observer{Instance: "i-2"}
+	o.Observer.Instances = func(context.Context) (ids []string, _ error) {
+		for _, i := range c.Instances {
+			ids = append(ids, i.ID)
+		}
+		return ids, nil
+	}
+	o.Observer.Shell = func(ctx context.Context, instance, _ string) (string, error) {
+		if slices.Contains(c.terminated, instance) {
+			return "", errors.New("InvalidInstanceId")
+		}
+		var packed bytes.Buffer
+		out := gzip.NewWriter(&packed)
+		err := errors.Join(Respond(ctx, &there, out, "look"), out.Close())
+		return base64.StdEncoding.EncodeToString(packed.Bytes()), err
+	}
+	return o
+}
+
+func TestReplace_OutlivesTheInstanceThatObserves(t *testing.T) {
+	c := newCluster("3.6.1", "3.6.1", "3.6.1")
+	if err := Run(t.Context(), c.fromLaptop(c.options(true))); err != nil || !slices.Equal(c.terminated, []string{"i-2", "i-3", "i-1"}) {
+		t.Errorf("terminated %v: %v", c.terminated, err)
+	}
+}
+
+func TestLook_KeepsEveryObstacleThroughAnInstance(t *testing.T) {
+	for want, spoil := range map[string]func(*cluster, *Options){
+		"refused":   func(c *cluster, _ *Options) { c.Instances[2].Etcd.Err = errors.New("refused") },
+		"throttled": func(c *cluster, _ *Options) { c.Errors = []error{errors.New("throttled")} },
+		"i-owner":   func(c *cluster, _ *Options) { c.lock.Owner = "i-owner" },
+		"timeout": func(_ *cluster, o *Options) {
+			o.Locks = func(context.Context, []string) (lock, halt states.UpgradeLock, err error) {
+				return lock, halt, errors.New("timeout")
+			}
+		},
+	} {
+		c := newCluster("3.6.1", "3.6.1", "3.6.1")
+		there := c.options(true)
+		spoil(c, &there)
+		here := c.fromLaptop(there)
+		if err := here.look(t.Context()).unsettled(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+}
