@@ -153,13 +153,23 @@ func (r *recovery) stage(ctx context.Context, p *Plan) error {
 	var err error
 	if p.On.ID == r.here {
 		err = r.stageHere(ctx, p)
-	} else if r.seen.archived > r.seen.On.Revision {
+	} else if err = r.checkServers(p); err == nil && r.seen.archived > r.seen.On.Revision {
 		err = r.checkArchive(ctx, p)
 	}
 	if err == nil {
 		r.write(p)
 	}
 	return err
+}
+
+// checkServers refuses a plan for another instance if this one has no server that opens restored
+// data. A group's instances have the same servers, and the members would stop before that is noticed.
+func (r *recovery) checkServers(p *Plan) error {
+	installed, _ := r.Host.Servers() // a host that is no instance has none, and its plan says what is unchecked
+	if _, err := archiver.ServerFor(states.MinorVersion{}, states.MinorVersion{}, installed); err != nil && len(installed) > 0 {
+		return &Refusal{Err: err, Hint: "install one on " + p.On.ID + ", and run the command there"}
+	}
+	return nil
 }
 
 // checkArchive limits a plan for another instance to what is intact of the archive's later changes.

@@ -99,6 +99,23 @@ func TestRecover_NeedsTheArchiveOnAnotherHost(t *testing.T) {
 	d.expect(d.recover(false), "read the archive", 0)
 }
 
+func TestRecover_ChecksTheServersOnAnotherInstance(t *testing.T) {
+	d := newDesk(t)
+	d.lose(second, third)
+	d.disk = states.Disk{}
+	ports := d.ports()
+	ports.Host = oldHost{ports.Host}
+	_, err := Recover(t.Context(), ports, true)
+	d.expect(err, "needs etcd 3.1 or later", 0)
+	d.expect(d.recover(true), "", 1)
+}
+
+type oldHost struct{ Host }
+
+func (oldHost) Servers() ([]states.MinorVersion, error) {
+	return []states.MinorVersion{{Major: 3}}, nil
+}
+
 // expiredStore lists snapshots that cannot be read.
 type expiredStore struct{ snapshotStore }
 
