@@ -105,15 +105,36 @@ func (m *Migrate) Commit(ctx context.Context) (Outcome, error) {
 	if err := m.commit(ctx); err != nil {
 		return Outcome{}, unchanged(err)
 	}
-	err = m.repeat(ctx, joinLimit, func() (string, error) {
-		s, err := m.Cluster.Look(ctx)
-		g, failed := m.Group.Describe(ctx) // its size can change meanwhile
-		return "", cmp.Or(err, failed, s.CanFinish(g.Desired))
-	})
-	if err == nil {
+	if err = m.awaitVoters(ctx); err == nil {
 		m.Person.Say("All instances are voters. Point the clients at the group, then run etcd-appliance migrate finish.")
 	}
 	return Outcome{Changed: s.Record.Phase != states.MigrationCommitted}, err
+}
+
+// restartLimit is how long an old member may be unhealthy before it needs an operator.
+const restartLimit = 2 * time.Minute
+
+// awaitVoters waits until all instances vote. None joins beside an unhealthy member, and no daemon
+// repairs an old one.
+func (m *Migrate) awaitVoters(ctx context.Context) error {
+	lastHealthyAt := m.Clock.Now()
+	return m.repeat(ctx, joinLimit, func() (string, error) {
+		s, err := m.Cluster.Look(ctx)
+		g, failed := m.Group.Describe(ctx) // its size can change meanwhile
+		if err = cmp.Or(err, failed); err != nil {
+			return "", err
+		}
+		incomplete, down := s.CanFinish(g.Desired), slices.DeleteFunc(s.External, isHealthy)
+		if incomplete == nil || len(down) == 0 {
+			lastHealthyAt = m.Clock.Now()
+			return "", incomplete
+		}
+		blocked := fmt.Errorf("no instance joins while the old member %s is unhealthy", names(down[:1]))
+		if m.Clock.Now().Sub(lastHealthyAt) < restartLimit {
+			return "", blocked
+		}
+		return "", finalError{fmt.Errorf("%w: restart it, or remove it with etcd-appliance migrate finish", blocked)}
+	})
 }
 
 // joinLimit is how long an instance may take to receive gigabytes, or to leave DNS and its group.

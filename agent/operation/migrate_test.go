@@ -146,6 +146,7 @@ func TestMigrate_ChangesOnlyWhatIsSafe(t *testing.T) {
 		"finish declined":                    {finish, func(v *move, _ *Migrate) { v.answer = func() bool { return false } }, "", ""},
 		"commit":                             {commit, func(*move, *Migrate) {}, "record:committed", ""},
 		"commit while the group is resized":  {commit, func(v *move, _ *Migrate) { v.answer = func() bool { v.desired = 2; return true } }, "record:committed", ""},
+		"commit beside a dead member":        {commit, func(v *move, _ *Migrate) { v.down = []string{"old2"} }, "record:committed", "old2 is unhealthy"},
 		"leave":                              {leave, func(*move, *Migrate) {}, "scale:0 record:", ""},
 		"leave with alarm":                   {leave, func(v *move, _ *Migrate) { v.alarm = "alarm:NOSPACE" }, "scale:0 record:", ""},
 		"leave beside a dead member":         {leave, func(v *move, _ *Migrate) { v.down = []string{"old2"} }, "scale:2 scale:1 scale:0 record:", ""},

@@ -13,11 +13,13 @@ import (
 
 const externalNetwork = "192.0.2."
 
+func oldName(i int) string { return fmt.Sprintf("old-%d", i+1) }
+
 // launchExternal forms the cluster that the group is to join, on machines that AWS does not know.
 func (w *World) launchExternal() {
 	var members []states.ClaimMember
 	for i := range w.Plan.External {
-		members = append(members, states.ClaimMember{ID: fmt.Sprintf("old-%d", i+1), Address: fmt.Sprint(externalNetwork, i+1)})
+		members = append(members, states.ClaimMember{ID: oldName(i), Address: fmt.Sprint(externalNetwork, i+1)})
 	}
 	for _, m := range members {
 		n := w.Etcd.Node(m.ID, m.Address)
@@ -82,6 +84,16 @@ func (w *World) TendOldMembers() {
 			_ = etcd.Compact(ctx, []string{url}, s.Revision)
 			_ = etcd.Defragment(ctx, url)
 			defer func() { _ = etcd.Disarm(ctx, []string{url}, "NOSPACE") }()
+		}
+	}
+}
+
+// RestartOldMembers starts the servers that have exited, as they do beside a forced member.
+func (w *World) RestartOldMembers() {
+	for i, n := range w.External {
+		if !n.Running() {
+			w.Trace.Say("", "the operator restarts %s", oldName(i))
+			must(n.Process().Start(states.StartEtcd{Minor: w.Plan.Oldest(), Name: oldName(i), Address: n.Address, State: states.ClusterRestart}))
 		}
 	}
 }

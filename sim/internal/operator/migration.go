@@ -1,9 +1,11 @@
 package operator
 
 import (
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -58,6 +60,9 @@ func (m *migrator) run(command string, then func()) {
 	e := w.Migrate(command, func(e *world.Errand) {
 		switch {
 		case e.Err != nil && w.IsMigrating():
+			if _, isRefused := errors.AsType[*operation.Refusal](e.Err); isRefused && command == "commit" { // the others work beside a dead member
+				w.RestartOldMembers()
+			}
 			w.At(lookEvery, func() { m.run(command, then) })
 		case then != nil:
 			then()
