@@ -95,6 +95,7 @@ func (e *Effects) setGroup(q *groupQuery) {
 	before := e.facts.Group
 	e.home = q.group
 	e.regions = q.regions
+	e.group.minInterval = minIntervalAfter(q.regions)
 	e.facts.Name = q.cluster
 	e.facts.Group = mergeRegions(q.regions)
 	keepLeaving(e.facts.Group.Instances, &before)
@@ -217,7 +218,7 @@ func (r *Region) readGroup(ctx context.Context, name string) (*asgtypes.AutoScal
 
 // describe reads instances by a filter. It filters by ID instead of passing the IDs, since one unknown ID would fail the whole call
 // (InvalidInstanceID.NotFound), which does not even mean that the instance is terminated.
-func (r *Region) describe(ctx context.Context, filter string, values []string) (map[string]ec2types.Instance, error) {
+func (r *Region) describe(ctx context.Context, filter string, values []string, count *int) (map[string]ec2types.Instance, error) {
 	found := make(map[string]ec2types.Instance, len(values))
 	if len(values) == 0 {
 		return found, nil
@@ -230,6 +231,7 @@ func (r *Region) describe(ctx context.Context, filter string, values []string) (
 		if err != nil {
 			return nil, fmt.Errorf("describe the instances: %w", err)
 		}
+		*count++
 		addInstances(found, page)
 	}
 	return found, nil

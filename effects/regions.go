@@ -24,6 +24,7 @@ type regionSeen struct {
 	desired   int
 	instances []states.Instance
 	unread    error // EC2 has not described all instances: some may be as they were, or missing
+	pages     int   // of DescribeInstances
 
 	failed   error     // of the last request; nil if it succeeded
 	failures int       // in a row
@@ -47,6 +48,20 @@ func (s *regionSeen) ask(at time.Time, mayPause bool, read func() (regionSeen, e
 
 // groupTimeout bounds one look at the group in all regions.
 const groupTimeout = 10 * time.Second
+
+// pagesPerSecond limits a daemon's calls of DescribeInstances in one region. EC2 may return fewer
+// instances on a page than requested, and the whole account shares its request limit.
+const pagesPerSecond = 5
+
+// minIntervalAfter returns how long the pages of a look delay the next one.
+func minIntervalAfter(regions []regionSeen) (interval time.Duration) {
+	for i := range regions {
+		if pages := regions[i].pages; pages > pagesPerSecond {
+			interval = max(interval, time.Duration(pages)*time.Second/pagesPerSecond)
+		}
+	}
+	return interval
+}
 
 // locate separates this region from the others.
 func (e *Effects) locate(region string) {
@@ -111,7 +126,7 @@ func (q *groupQuery) askOtherRegions(ctx context.Context) {
 func (q *groupQuery) readInstances(ctx context.Context, r *Region, group *asgtypes.AutoScalingGroup, before []states.Instance) (regionSeen, error) {
 	seen := regionSeen{at: q.at, desired: int(aws.ToInt32(group.DesiredCapacity))}
 	ids, addresses := idsOf(group, q.keys), addressesOf(q.keys)
-	described, err := q.describeAll(ctx, r, ids, addresses)
+	described, err := q.describeAll(ctx, r, ids, addresses, &seen.pages)
 	if err == nil {
 		seen.instances = q.instances(group, described, r.Name != "")
 		q.noteLeft(seen.instances, before, group, described)
@@ -135,11 +150,11 @@ func (q *groupQuery) readInstances(ctx context.Context, r *Region, group *asgtyp
 	return seen, nil
 }
 
-// describeAll reads instances by their IDs, and others by their addresses.
-func (q *groupQuery) describeAll(ctx context.Context, r *Region, ids, addresses []string) (map[string]ec2types.Instance, error) {
+// describeAll reads instances by their IDs, and others by their addresses. It adds its pages to count.
+func (q *groupQuery) describeAll(ctx context.Context, r *Region, ids, addresses []string, count *int) (map[string]ec2types.Instance, error) {
 	ctx, cancel := q.WithTimeout(ctx, describeTimeout)
 	defer cancel()
-	described, err := r.describe(ctx, "instance-id", ids)
+	described, err := r.describe(ctx, "instance-id", ids, count)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +162,7 @@ func (q *groupQuery) describeAll(ctx context.Context, r *Region, ids, addresses 
 	if q.Public {
 		filter = "ip-address"
 	}
-	byAddress, err := r.describe(ctx, filter, addresses)
+	byAddress, err := r.describe(ctx, filter, addresses, count)
 	if err != nil {
 		return nil, err
 	}
