@@ -27,7 +27,7 @@ type Options struct {
 	Look func(context.Context) *clusterview.View
 	// Locks reads the records of the upgrade lock and of a halted upgrade through any of the client URLs.
 	Locks func(ctx context.Context, endpoints []string) (lock, halt states.UpgradeLock, err error)
-	// Observer, if set, replaces Look and Locks with those of an instance.
+	// Observer, if set, runs Look and Locks on an instance instead.
 	Observer *relay.Observer
 	// Want configures the minor that the instances of the group are to run. It is called once, unless Replace is set.
 	Want func(ctx context.Context, minor states.MinorVersion) error
