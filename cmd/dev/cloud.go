@@ -95,7 +95,7 @@ func runCloud(ctx context.Context, o rig.Options, size int, patience time.Durati
 		fmt.Fprintf(out, "%d instances are starting.\n", size)
 		forming, stop := context.WithTimeout(ctx, patience)
 		defer stop()
-		if _, err := r.WaitDNS(forming, size); err != nil && ctx.Err() == nil {
+		if err := waitHealthy(forming, r, size); err != nil && ctx.Err() == nil {
 			fmt.Fprintf(out, "The cluster is not healthy yet: %v\n", err)
 		}
 	}
