@@ -21,7 +21,11 @@ func (s *Snapshot) archive() *Archive {
 	if !a.Running || s.Decision.To != states.LeadingHousekeeping {
 		return nil
 	}
-	return &Archive{Revision: a.Revision, Complete: known(a.Complete), Error: a.Error}
+	shown := &Archive{Revision: a.Revision, Complete: known(a.Complete), Error: a.Error}
+	if s.Facts.Process.Minor.Major == 2 { // it has no gRPC, so the error is about a malformed HTTP/2 frame
+		shown.Error = "the archive needs etcd 3.0 or later, and holds no v2 data"
+	}
+	return shown
 }
 
 // archive returns the state of the archive from the leader's daemon. It is nil if that does not answer.

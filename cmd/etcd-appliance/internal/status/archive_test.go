@@ -58,3 +58,12 @@ func TestArchive_ShowsTheNewestVerification(t *testing.T) {
 		}
 	}
 }
+
+func TestArchive_NamesEtcd2AsTheCause(t *testing.T) {
+	s := &Snapshot{Decision: states.Decision{To: states.LeadingHousekeeping}}
+	s.Facts.Archive = states.Archive{Configured: true, Running: true, Error: "http2: frame too large"}
+	s.Facts.Process.Minor = states.MinorVersion{Major: 2, Minor: 3}
+	if got := s.archive().Error; !strings.Contains(got, "needs etcd 3.0") {
+		t.Error(got)
+	}
+}
