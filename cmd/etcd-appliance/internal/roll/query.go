@@ -10,10 +10,11 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// sentLook is a complete [Look] without values of the type error, which JSON cannot decode.
+// sentLook is a [Look] without values of the type error, which JSON cannot decode.
 type sentLook struct {
 	View       clusterview.View
 	Lock, Halt states.UpgradeLock
+	LockErr    string
 	NotServing map[string]string // the cause, by instance
 }
 
@@ -22,7 +23,8 @@ func Respond(ctx context.Context, o *Options, out io.Writer, name string) error 
 	return relay.Respond(ctx, out, name, o.query())
 }
 
-// query fails if the look is incomplete, so that another instance is tried.
+// query fails if AWS or DNS does, so that another instance is tried. An unreadable lock is a result:
+// without a quorum no instance can read it.
 func (o *Options) query() relay.Query[sentLook] {
 	return relay.Query[sentLook]{Name: "look", Run: func(ctx context.Context) (sentLook, error) {
 		now := o.look(ctx)
@@ -32,7 +34,10 @@ func (o *Options) query() relay.Query[sentLook] {
 				sent.NotServing[i.ID], i.Etcd.Err = i.Etcd.Err.Error(), nil
 			}
 		}
-		return sent, now.incomplete()
+		if now.LockErr != nil {
+			sent.LockErr = now.LockErr.Error()
+		}
+		return sent, errors.Join(now.Errors...)
 	}}
 }
 
@@ -46,5 +51,9 @@ func (o *Options) lookThroughInstance(ctx context.Context) *Look {
 			i.Etcd.Err = errors.New(sent.NotServing[i.ID])
 		}
 	}
-	return &Look{View: &sent.View, Lock: sent.Lock, Halt: sent.Halt}
+	now := &Look{View: &sent.View, Lock: sent.Lock, Halt: sent.Halt}
+	if sent.LockErr != "" {
+		now.LockErr = errors.New(sent.LockErr)
+	}
+	return now
 }

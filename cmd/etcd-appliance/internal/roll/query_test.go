@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -61,5 +62,22 @@ func TestLook_KeepsEveryObstacleThroughAnInstance(t *testing.T) {
 		if err := here.look(t.Context()).unsettled(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
+	}
+}
+
+func TestWatch_NoticesLostQuorumThroughAnInstance(t *testing.T) {
+	c, clock := newCluster("3.6.1", "3.6.1", "3.6.1"), time.Now()
+	o := c.fromLaptop(c.options(true))
+	w := newWatch(o.look(t.Context()))
+	w.now = func() time.Time { return clock }
+	for n := range c.Instances {
+		c.Instances[n].Etcd.Serves = false
+	}
+	if err := w.anomaly(o.look(t.Context()), ""); err != nil {
+		t.Fatal(err)
+	}
+	clock = clock.Add(2 * quorumTimeout)
+	if err := w.anomaly(o.look(t.Context()), ""); err == nil || !strings.Contains(err.Error(), "no quorum") {
+		t.Error(err)
 	}
 }
