@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -103,6 +104,14 @@ func TestRoll_UpgradesInPlaceOverTwoMinors(t *testing.T) {
 func TestRoll_StopsIfAnotherInstanceIsTerminated(t *testing.T) {
 	t.Parallel()
 	ctx, r, _ := upgradeRig(t, rigtest.Etcd(t), "3.6") // 3.6 is also configured for new instances, so that the roll makes no progress
+	before, err := r.WaitDNS(ctx, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	isNew := func(i clusterview.Instance) bool {
+		_, known := before.Instance(i.ID)
+		return !known
+	}
 	cmd := rollCommand(ctx, t, r, "--to", "3.7", "--replace")
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -110,8 +119,9 @@ func TestRoll_StopsIfAnotherInstanceIsTerminated(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, err := r.Wait(ctx, func(v *clusterview.View) error {
-		if len(v.Instances) < 4 {
-			return errors.New("no instance was terminated")
+		// A view reads the group before EC2, so it can list the new instance while the old one is still in service.
+		if !slices.ContainsFunc(v.InService(), isNew) {
+			return errors.New("no replacement is in service")
 		}
 		return v.Settled(3)
 	})
