@@ -45,7 +45,7 @@ func isUnreadable(err error) bool { return isDamage(err) || errors.Is(err, errNe
 // Rebuild plans a target, and calls build with the plan. If an object is damaged, it calls build
 // again with a plan that reaches the same revision without that object, or returns a [DamageError].
 func Rebuild(ctx context.Context, store Store, target Target, build func(*Plan) error) (*Plan, error) {
-	wantsNewest := target.wantsNewest()
+	wanted := target
 	p, cause := NewPlan(ctx, store, target)
 	endsAtGap := false
 	if cause == nil {
@@ -56,8 +56,8 @@ func Rebuild(ctx context.Context, store Store, target Target, build func(*Plan) 
 		return p, cause
 	}
 	p, exact, err := planIntact(ctx, store, target)
-	if err == nil && p != nil && wantsNewest {
-		p.elsewhere, err = lacksElsewhere(ctx, store, p.Folder)
+	if err == nil && p != nil && wanted.wantsNewest() {
+		p.elsewhere, err = lacksElsewhere(ctx, store, p.Folder, wanted.Cluster)
 	}
 	switch {
 	case err != nil:

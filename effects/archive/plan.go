@@ -121,7 +121,7 @@ func NewestCluster(ctx context.Context, store Store) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	lacks, err := lacksElsewhere(ctx, store, folder)
+	lacks, err := lacksElsewhere(ctx, store, folder, "")
 	if err != nil {
 		return 0, err
 	}
@@ -195,7 +195,7 @@ type Plan struct {
 func NewPlan(ctx context.Context, store Store, target Target) (*Plan, error) {
 	p, err := newPlan(ctx, store, target, false)
 	if err == nil && target.wantsNewest() {
-		p.elsewhere, err = lacksElsewhere(ctx, store, p.Folder)
+		p.elsewhere, err = lacksElsewhere(ctx, store, p.Folder, target.Cluster)
 	}
 	inexact := (*InexactError)(nil)
 	if target.Live == nil || !errors.As(err, &inexact) || !inexact.end {

@@ -16,8 +16,9 @@ import (
 // overlap is how long a replaced cluster can still write snapshots, with time to spare.
 const overlap = time.Hour
 
-// lacksElsewhere returns what other folders show to be missing from the end of a history.
-func lacksElsewhere(ctx context.Context, store Store, folder string) (list []lack, err error) {
+// lacksElsewhere returns what other folders show to be missing from the end of a history, which was
+// chosen as the last of the folders with a prefix.
+func lacksElsewhere(ctx context.Context, store Store, folder, prefix string) (list []lack, err error) {
 	histories, bare, err := survey(ctx, store, "")
 	if err != nil {
 		return nil, err
@@ -33,6 +34,12 @@ func lacksElsewhere(ctx context.Context, store Store, folder string) (list []lac
 	}
 	for _, h := range forks {
 		list = append(list, lack{folder: h.Folder, text: describeFork(h, chosen) + ", so its writes are not restored"})
+	}
+	for _, h := range histories[n+1:] {
+		if strings.HasPrefix(h.Folder, prefix) { // it had no snapshot when the choice was made
+			text := fmt.Sprintf("the snapshot of the later cluster %s has only just arrived, so its data is not restored, and %s has the state from before it", h.Folder, folder)
+			list = append(list, lack{folder: h.Folder, text: text, awaited: true})
+		}
 	}
 	for _, other := range bare {
 		last, _, err := lastReadable(ctx, store, &History{Folder: other}, math.MaxInt64)

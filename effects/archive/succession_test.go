@@ -82,6 +82,46 @@ func TestMissing_NamesLaterClusterWithoutSnapshot(t *testing.T) {
 	})
 }
 
+// replicating is a replica that becomes complete after a number of listings.
+type replicating struct {
+	*memory
+	complete *memory
+	listings int
+}
+
+func (r *replicating) List(ctx context.Context, prefix, after, before string) ([]Object, error) {
+	if r.listings--; r.listings < 0 {
+		r.memory = r.complete
+	}
+	return r.memory.List(ctx, prefix, after, before)
+}
+
+func TestMissing_NamesLaterClusterWheneverItsSnapshotArrives(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		later := ClusterID(0xa)
+		b.live(b.store, 0xb)
+		b.live(b.store, 0xa)
+		for name, isNoticed := range map[string]func(Store) bool{
+			"NewestCluster": func(s Store) bool {
+				id, err := NewestCluster(b.Context(), s)
+				return id == 0xa || errors.Is(err, ErrIncomplete)
+			},
+			"NewPlan": func(s Store) bool {
+				p, err := NewPlan(b.Context(), s, Target{})
+				return err == nil && (p.Folder == later || strings.Contains(strings.Join(p.Missing(), " "), later))
+			},
+		} {
+			for n, arrived := 0, true; arrived; n++ {
+				replica := &replicating{b.store.without(keptDir + later), b.store, n}
+				if !isNoticed(replica) {
+					b.Errorf("%s ignores a snapshot that arrives after %d listings", name, n)
+				}
+				arrived = replica.listings < 0
+			}
+		}
+	})
+}
+
 func TestMissing_NamesWritesBeyondHoleOrGap(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		folder := ClusterID(0xc1)
