@@ -79,7 +79,7 @@ func TestRestore_FitsBesideKeptCopy(t *testing.T) {
 		return err
 	})
 	c.says(here, "archive verify", "the running cluster has the same data")
-	c.says(here, "restore --cluster --yes", "The cluster is restored")
+	c.says(here, "restore --cluster --yes --again", "The cluster is restored")
 	if got := len(c.keys(here)); got != keys {
 		t.Errorf("%d of %d keys", got, keys)
 	}
