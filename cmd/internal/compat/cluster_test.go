@@ -41,6 +41,13 @@ while [ -e hold ]; do sleep 0.05; done
 exec ./daemon "$@"
 `
 
+// releaseFlags are additional flags for the daemons of a release.
+var releaseFlags = map[string][]string{
+	// If it leaves before Auto Scaling shows the terminating hook, it notices the hook only when it
+	// reads the tags again, by default after 5 minutes.
+	"4b3f14c": {"--tag-interval=15s"},
+}
+
 // crash matches what the runtime of Go prints. The rig restarts a daemon that has crashed, and the
 // race detector lets it continue, so only the log shows either.
 var crash = regexp.MustCompile(`(?ms)^WARNING: DATA RACE.*?^=====|^(panic|fatal error): .*`)
@@ -55,10 +62,12 @@ func openCluster(t *testing.T, program string, o rig.Options) *cluster {
 	o.Prepare = func(_ localcloud.Instance, disk string) ([]string, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if err := os.Symlink(c.next, filepath.Join(disk, "daemon")); !errors.Is(err, fs.ErrExist) {
+		link := filepath.Join(disk, "daemon")
+		if err := os.Symlink(c.next, link); err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, err
 		}
-		return nil, nil
+		program, err := os.Readlink(link)
+		return releaseFlags[filepath.Base(filepath.Dir(program))], err
 	}
 	must(t, os.WriteFile(o.Daemon, []byte(starter), 0o700))
 	c.Rig = rigtest.Open(ctx, t, o.DefaultStack())
