@@ -24,6 +24,7 @@ type verdict struct {
 	unforced   time.Time  // see memory
 	disputed   Fact       // see memory; Unknown changes nothing
 	expelled   bool       // see memory
+	releasing  bool       // see memory
 
 	selfRemoval bool // see memory; false changes nothing
 

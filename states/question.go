@@ -31,6 +31,7 @@ type memory struct {
 	expelled bool      // the last turn has reported a removal that is not confirmed
 
 	selfRemoval bool // this daemon has requested the removal of the local member
+	releasing   bool // it has requested the release of the upgrade lock, and still seems to hold it
 
 	sawStopped time.Time // when the group last had a stopped instance that it has not given up
 

@@ -17,6 +17,7 @@ func (t *turn) upgrade() verdict {
 	if t.removed() == Yes && !slices.ContainsFunc(v.commands, isRelease) { // its data may have to wait for joins, which wait for the lock
 		v.commands = append(v.commands, t.releaseUpgradeLock("the member list lacks its owner")...)
 	}
+	v.releasing = t.releasing || slices.ContainsFunc(v.commands, isRelease)
 	return v
 }
 
@@ -83,6 +84,9 @@ func (t *turn) stopOldServer() verdict {
 		why = cmp.Or(why, "the desired version has changed")
 	default:
 		why = t.upgradeBlocked(&u.Lock)
+	}
+	if t.releasing { // etcd can apply a request after its timeout, and another member would then stop too
+		why = cmp.Or(why, "its release was already requested")
 	}
 	switch {
 	case why != "":
