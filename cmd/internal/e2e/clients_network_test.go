@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
 	"net"
 	"net/netip"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -136,11 +136,15 @@ func (l *lateDNS) lists(name string, instances ...clusterview.Instance) bool {
 	})
 }
 
+// marks numbers the firewalls. A connection that outlives one keeps its mark, so a later firewall with
+// the same mark would cut it too.
+var marks atomic.Uint32
+
 // firewall applies rules to the packets that are sent, until the returned function is called. The
 // action LOSE drops the packets of a connection on arrival, so that the sender gets no error.
 func firewall(t *testing.T, name, rules string) (undo func()) {
 	t.Helper()
-	mark := fmt.Sprint(crc32.ChecksumIEEE([]byte(name)))
+	mark := fmt.Sprint(marks.Add(1))
 	mustRun(t, `table ip `+name+` {
 		chain out { type filter hook output priority 0; `+strings.ReplaceAll(rules, "LOSE", "ct mark set "+mark)+`; }
 		chain in { type filter hook input priority 0; ct mark `+mark+` drop; }
