@@ -235,11 +235,18 @@ func (e *event) startAPIServer(limit time.Duration) {
 	})
 }
 
-// startPostgres measures for how long PostgreSQL is no primary, with Patroni's default timeouts.
-func (e *event) startPostgres(limit time.Duration) {
+// startPostgres measures for how long none of these nodes is the primary, with Patroni's default timeouts.
+func (e *event) startPostgres(limit time.Duration, primaries ...string) {
 	e.follow("Patroni")
 	nodes := e.startPatroni(strings.Replace(patroniConfig, "ttl: 20, loop_wait: 2, retry_timeout: 5, ", "", 1))
-	e.repeat(e.add("Patroni", false, limit), func(ctx context.Context) error { return patroniIs(ctx, nodes["pg1"], "primary") })
+	e.repeat(e.add("Patroni", false, limit), func(ctx context.Context) (err error) {
+		for _, node := range primaries {
+			if err = patroniIs(ctx, nodes[node], "primary"); err == nil {
+				break
+			}
+		}
+		return err
+	})
 }
 
 // startBalancer starts haproxy as a stand-in for the Network Load Balancer, with the template's health check.

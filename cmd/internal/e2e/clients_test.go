@@ -196,7 +196,7 @@ func (e *event) renewsCertificate() {
 	e.must(err)
 	current, err := authority.Read(filepath.Join(e.dir, "app.pem"))
 	e.must(err)
-	short, err := key.Issue(e.ctx, ca, current.PublicKey, &authority.Leaf{User: "app", Life: 12 * time.Second})
+	short, err := key.Issue(e.ctx, ca, current.PublicKey, &authority.Leaf{User: "app", Life: 40 * time.Second}) // six clients must start and connect with it
 	e.must(err)
 	e.write("app.pem", string(authority.PEM(short)))
 	e.startExamples(6*time.Second, 6*time.Second)
@@ -209,7 +209,7 @@ func (e *event) renewsCertificate() {
 }
 
 func (e *event) isCutOff() {
-	e.startPostgres(2 * time.Second)
+	e.startPostgres(2*time.Second, "pg1")
 	e.startAPIServer(10 * time.Second)
 	e.startExamples(10*time.Second, 10*time.Second)
 	e.startPlain(10 * time.Second)
@@ -279,7 +279,7 @@ func (e *event) acceptsNothing() {
 }
 
 func (e *event) dies() {
-	e.startPostgres(2 * time.Second)
+	e.startPostgres(2*time.Second, "pg1")
 	e.startAPIServer(47 * time.Second) // its keepalive takes 40 s, and a dead address a third of 20 s
 	e.startExamples(6*time.Second, 15*time.Second)
 	e.startBalancer()
@@ -340,7 +340,7 @@ func (e *event) putOnce() error {
 
 // losesAll measures from the moment at which Route53 shows the restored cluster.
 func (e *event) losesAll() {
-	e.startPostgres(time.Minute)
+	e.startPostgres(time.Minute, "pg1", "pg2") // the primary steps down without etcd, and either node can win the key
 	e.startAPIServer(time.Minute)
 	e.startExamples(30*time.Second, 30*time.Second)
 	e.must(e.Archived(e.ctx))

@@ -35,7 +35,7 @@ func defaultStack(t *testing.T) rig.Options {
 // TestDocs_CommandsWork runs the commands of every page on an instance of a default stack, in the order of the page.
 func TestDocs_CommandsWork(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), hang)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*hang) // a dozen pages share it, and each call of aws starts Python
 	defer cancel()
 	o := defaultStack(t)
 	o.EtcdVersion = "3.6" // until docs/upgrading.md

@@ -321,14 +321,16 @@ func (c *motoCluster) ask(in *motoInstance) (*clientv3.StatusResponse, *clientv3
 	return status, list, err
 }
 
-func (c *motoCluster) leader(instances []*motoInstance) *motoInstance {
-	for _, in := range instances {
-		if status, _, err := c.ask(in); err == nil && status.Leader == status.Header.MemberId {
-			return in
+func (c *motoCluster) leader(instances []*motoInstance) (leader *motoInstance) {
+	c.until(hang, "a member leads", func() error {
+		for _, leader = range instances {
+			if status, _, err := c.ask(leader); err == nil && status.Leader == status.Header.MemberId {
+				return nil
+			}
 		}
-	}
-	c.t.Fatal("no leader")
-	return nil
+		return errors.New("no leader")
+	})
+	return leader
 }
 
 func (c *motoCluster) put(in *motoInstance, key, value string) {
