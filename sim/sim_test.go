@@ -63,6 +63,7 @@ func TestRun_UpgradesFrom23(t *testing.T) {
 		p := fault.Draw(seed)
 		p.Nodes = max(p.Nodes, 3)
 		p.Old, p.Stack, p.Rekey = true, false, 0 // such clusters have no TLS
+		p.External, p.Finish, p.Cancel = 0, 0, 0 // a migration needs etcd 3.5.10
 		p.InPlace = seed%2 == 0
 		p.Newer = p.Chaos / 2
 		p.Quiet = plan.Span(5 * time.Minute)
