@@ -47,7 +47,7 @@ func (t *turn) listSelfInClaim(v *verdict) {
 // That closes a claim which the leader has left open.
 func (t *turn) unlistSelfInClaim(v *verdict) {
 	old := &t.Claim.Record
-	listed := t.Claim.Exists == Yes && (old.State == ClaimFormed || t.blocksFounding()) && old.Has(t.Self.ID) && len(old.Members) > 1
+	listed := t.Claim.Exists == Yes && (old.State == ClaimFormed || t.blocksFounding() || t.hasFormedUnrecorded()) && old.Has(t.Self.ID) && len(old.Members) > 1
 	if !listed || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.isAwaitedInVain() {
 		return
 	}
@@ -55,6 +55,14 @@ func (t *turn) unlistSelfInClaim(v *verdict) {
 	want.State, want.ClusterID, want.Minor = ClaimFormed, old.Cluster(t.PeerTLS, t.PeerPort), MinorVersion{}
 	want.Members = slices.DeleteFunc(slices.Clone(old.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
+}
+
+// hasFormedUnrecorded reports whether a peer shows that the cluster of the pending claim has had a
+// quorum. Its leader may have been terminated before it could record that.
+func (t *turn) hasFormedUnrecorded() bool {
+	return t.State == Joining && t.inPendingClaim() && slices.ContainsFunc(t.Peers, func(p Peer) bool {
+		return anyStarted(p.Members) && p.ClusterID == t.Claim.Record.Cluster(t.PeerTLS, t.PeerPort)
+	})
 }
 
 // isAwaitedInVain reports whether the daemons would replace the cluster, if they knew that this

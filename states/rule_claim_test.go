@@ -1,0 +1,28 @@
+package states
+
+import "testing"
+
+// i-e has lost its disk, and the leader was terminated before it could close the claim.
+func TestUnlistSelfInClaim_ClosesClaimOfClusterThatHasFormed(t *testing.T) {
+	for _, c := range []struct {
+		what, members     string
+		isClaimed, leaves bool
+	}{
+		{"removed", "i-a, i-b, i-c, i-d", true, true},
+		{"still a voter", "i-a, i-b, i-c, i-d, i-e", true, false},
+		{"never had a quorum", "i-a unstarted, i-b unstarted, i-c unstarted, i-d unstarted", true, false},
+		{"another cluster", "i-a, i-b, i-c, i-d", false, false},
+	} {
+		d := newCase(t, "daemon i-e of releaseetcd wants 3.7 has 3.7", "recovers after 5m", "state Joining", "disk empty", "process stopped",
+			"claim pending releaseetcd-i-a-1: i-a, i-b, i-c, i-d, i-e",
+			"group desired 5: i-a running, i-b running, i-c terminated, i-d terminated, i-e running",
+			"members no-quorum", "remaining members: i-a applied 90, i-b applied 80, i-c, i-d",
+			"peer i-a answers 7 at 3.7: "+c.members, "tick 5m", "fresh")
+		if c.isClaimed {
+			d.o.Peers[0].ClusterID = d.o.Claim.Record.Cluster(d.config.PeerTLS, d.config.PeerPort)
+		}
+		if got := d.decide(t); contains[UpdateClaim](got) != c.leaves {
+			t.Errorf("%s: %s, commands %v", c.what, got.Why, got.Commands)
+		}
+	}
+}
