@@ -53,15 +53,13 @@ var joining = []testCase{
 			s.addLearner(4, 1)
 			s.promote(s.id(4, 1), 4, 1)
 			s.members(1)
-			s.join(4, 1, 2, 3, 4)
-			s.status(4)
+			s.join(4, 1, 2, 3, 4) // until it knows a leader; without pre-vote, an election can follow
 			s.members(4)
 		},
 		want: `
 			add learner 4: ok
 			promote 4: unknown
 			members: 1 2 3 4-nameless
-			status 4: voter, knows the leader
 			members: 1 2 3 4`,
 	},
 	{
