@@ -54,12 +54,15 @@ var joining = []testCase{
 			s.promote(s.id(4, 1), 4, 1)
 			s.members(1)
 			s.join(4, 1, 2, 3, 4) // until it knows a leader; without pre-vote, an election can follow
+			st, err := s.etcd.Status(s.context(), s.url(4))
+			s.note("status 4: %s, learner: %t", outcome(err), st.Learner)
 			s.members(4)
 		},
 		want: `
 			add learner 4: ok
 			promote 4: unknown
 			members: 1 2 3 4-nameless
+			status 4: ok, learner: false
 			members: 1 2 3 4`,
 	},
 	{
