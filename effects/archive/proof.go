@@ -246,6 +246,18 @@ type end struct {
 	isEndUnproven bool
 }
 
+// reach returns the last revision of the folder. Snapshots go on while requests for events fail.
+func (e *end) reach() int64 {
+	if len(e.snapshots) == 0 {
+		return e.last
+	}
+	return max(e.last, e.snapshots[len(e.snapshots)-1].Revision)
+}
+
+// isAheadOf reports whether a server has stopped before the end of the folder. It needs no proof of its
+// history: a restore would take a new folder, and lack what the other members have archived.
+func (e *end) isAheadOf(state State) bool { return state.Final && state.Revision < e.reach() }
+
 func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
 	e := &end{folder: folder}
 	var err error
@@ -328,13 +340,13 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 	}
 	switch shared, err := e.sameKeys(ctx, etcd, until); {
 	case err != nil || shared > 0:
-		e.isEndUnproven = shared < until
+		e.isEndUnproven = shared < until && !e.isAheadOf(state)
 		return shared > 0, err
 	case len(e.snapshots) == 0: // another writer has just begun it, and nothing can be restored from it
 		return true, nil
-	case max(e.last, e.snapshots[len(e.snapshots)-1].Revision) <= 1: // there was nothing to archive yet
+	case e.reach() <= 1: // there was nothing to archive yet
 		return true, nil
-	case state.Final && state.Revision <= e.last: // nothing will be written
+	case state.Final && state.Revision <= e.last, e.isAheadOf(state): // it has nothing to add
 		return true, nil
 	}
 	return false, errUnproven

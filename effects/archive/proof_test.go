@@ -303,6 +303,45 @@ func TestPlan_TakesLastFolderOfClusterIfClockWasSetBack(t *testing.T) {
 	}
 }
 
+// A restore takes the last folder, so a new one would hide what the other members have archived.
+func TestFinish_MemberThatLagsBeginsNoFolder(t *testing.T) {
+	exclusive := func(c *Config) { c.Exclusive = true }
+	for name, eventsFail := range map[string]bool{"events are ahead": false, "only a snapshot is ahead": true} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				_, stop := b.run(exclusive)
+				time.Sleep(time.Second)
+				b.etcd.put("1", "shared")
+				b.etcd.put("2", "k")
+				time.Sleep(time.Minute)
+				if eventsFail {
+					b.store.fails(func(name string) (error, error) {
+						if strings.HasPrefix(name, eventsDir) {
+							return errors.New("connection reset"), nil
+						}
+						return nil, nil
+					})
+				}
+				b.revoke(0, "k")
+				lagging := b.twin().etcd
+				lagging.history, lagging.compacted = slices.Clone(b.etcd.history), b.etcd.revision()+1
+				b.write(5, 20*time.Minute)
+				time.Sleep(time.Hour)
+				stop()
+				b.store.fails(nil)
+				w := NewWriter(Config{Etcd: finalEtcd{lagging}, Store: b.store, Exclusive: true, Temp: func() (File, error) { return TempFile("") }})
+				if err := w.Finish(b.Context()); err != nil {
+					b.Error(err)
+				}
+				if revision, _, err := restoreValue(b.T, b.store, Target{Cluster: "00000000000000c1"}, "k"); err != nil || revision != b.etcd.revision() {
+					b.Errorf("a restore has revision %d instead of %d: %v", revision, b.etcd.revision(), err)
+				}
+				b.expectNotices()
+			})
+		})
+	}
+}
+
 // Before 3.5.18, etcd has no record of a deletion that was the last change before a compaction.
 func TestWriter_ContinuesAfterCompactedDeletion(t *testing.T) {
 	inBubble(t, func(b *bench) {
