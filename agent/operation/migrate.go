@@ -103,7 +103,7 @@ func (m *Migrate) Commit(ctx context.Context) (Outcome, error) {
 		}
 	}
 	if err := m.commit(ctx); err != nil {
-		return Outcome{}, unchanged(err)
+		return Outcome{}, err
 	}
 	if err = m.awaitVoters(ctx); err == nil {
 		m.Person.Say("All instances are voters. Point the clients at the group, then run etcd-appliance migrate finish.")
@@ -159,7 +159,11 @@ func (m *Migrate) checkMovesIn(s *effects.Sides, g *GroupSize) error {
 
 // commit records the decision. The leader's daemon may record the phase before it at the same time.
 func (m *Migrate) commit(ctx context.Context) error {
-	return m.record(ctx, states.MigrationCommitted, func(s *effects.Sides) bool { return len(s.External) > 0 })
+	if err := m.record(ctx, states.MigrationCommitted, func(s *effects.Sides) bool { return len(s.External) > 0 }); err != nil {
+		// etcd can apply a write whose request times out, and the one that exceeds the quota.
+		return fmt.Errorf("it is unknown whether the migration is committed: %w", err)
+	}
+	return nil
 }
 
 // record stores a phase, if it is still due.
@@ -200,7 +204,7 @@ func (m *Migrate) Finish(ctx context.Context) (Outcome, error) {
 		return Outcome{Declined: true}, nil
 	}
 	if err := m.commit(ctx); err != nil {
-		return Outcome{}, unchanged(err)
+		return Outcome{}, err
 	}
 	if err := m.repeat(ctx, joinLimit, func() (string, error) { return m.removeExternal(ctx, s.External) }); err != nil {
 		return Outcome{Changed: true}, err

@@ -29,6 +29,8 @@ type move struct {
 	forced    bool // an old machine serves on its own
 	answer    func() bool
 	did, said []string
+
+	losesAnswer bool // the connection breaks after a write
 }
 
 func newMove() *move {
@@ -68,12 +70,18 @@ func (v *move) Status(_ context.Context, name string) (effects.EtcdStatus, error
 }
 
 func (v *move) Keys(context.Context, []string, string) ([]effects.EtcdKey, error) {
+	if v.losesAnswer && len(v.did) > 0 {
+		return nil, errDown
+	}
 	return slices.DeleteFunc([]effects.EtcdKey{v.record}, func(k effects.EtcdKey) bool { return k.Value == "" }), nil
 }
 
 func (v *move) Swap(_ context.Context, _ []string, key effects.EtcdKey, _ ...string) (int64, error) {
 	phase, _, _ := strings.Cut(key.Value, " ")
 	v.record, v.did = key, append(v.did, "record:"+phase)
+	if v.losesAnswer {
+		return 0, context.DeadlineExceeded
+	}
 	return key.Revision, nil
 }
 
@@ -146,6 +154,7 @@ func TestMigrate_ChangesOnlyWhatIsSafe(t *testing.T) {
 		"finish declined":                    {finish, func(v *move, _ *Migrate) { v.answer = func() bool { return false } }, "", ""},
 		"commit":                             {commit, func(*move, *Migrate) {}, "record:committed", ""},
 		"commit while the group is resized":  {commit, func(v *move, _ *Migrate) { v.answer = func() bool { v.desired = 2; return true } }, "record:committed", ""},
+		"commit whose answer is lost":        {commit, func(v *move, _ *Migrate) { v.losesAnswer = true }, "record:committed", "unknown whether"},
 		"commit beside a dead member":        {commit, func(v *move, _ *Migrate) { v.down = []string{"old2"} }, "record:committed", "old2 is unhealthy"},
 		"leave":                              {leave, func(*move, *Migrate) {}, "scale:0 record:", ""},
 		"leave with alarm":                   {leave, func(v *move, _ *Migrate) { v.alarm = "alarm:NOSPACE" }, "scale:0 record:", ""},
