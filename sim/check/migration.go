@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
+	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -12,7 +14,7 @@ import (
 func (c *Checker) keepsOldQuorum() error {
 	w := c.world
 	c.noRoomUntil = min(c.noRoomUntil, w.Now)
-	if len(w.External) == 0 || w.History.Committed {
+	if len(w.External) == 0 {
 		return nil
 	}
 	id, _ := w.External[0].MemberID()
@@ -20,15 +22,20 @@ func (c *Checker) keepsOldQuorum() error {
 	if cluster == nil {
 		return nil
 	}
+	old, voters := c.countOld()
+	// The operator's request to commit can fail, and daemons see only the record.
+	isOpen := !w.History.Committed || strings.HasPrefix(cluster.Key(effects.MigrationKey).Value, string(states.MigrationJoined))
+	if isOpen && old < states.Quorum(voters+1) {
+		c.noRoomUntil = math.MaxInt64
+	}
+	if w.History.Committed {
+		return nil
+	}
 	if served := w.Served(); served != nil && served.ID() != id {
 		return errors.New("the group has formed a cluster of its own")
 	}
-	old, voters := c.countOld()
 	if old < states.Quorum(voters) {
 		return fmt.Errorf("the old members are only %d of %d voters", old, voters)
-	}
-	if old < states.Quorum(voters+1) {
-		c.noRoomUntil = math.MaxInt64
 	}
 	return nil
 }
