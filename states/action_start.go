@@ -86,7 +86,8 @@ func (t *turn) runBroken() verdict {
 		v.commands = []Command{SetAsideData{Why: "data cannot be read", Keep: t.disputed || !t.isContinued()}}
 		return v
 	}
-	if t.Disk.State == DiskMember && t.startDue() {
+	rests := t.Process.Exits > 1 && t.Now.Sub(t.Process.Exited) < unreadableDelay
+	if t.Disk.State == DiskMember && t.startDue() && !rests {
 		v.commands = []Command{t.restartCommand()}
 	}
 	v.why = "the data cannot be read, but the other members have no quorum without it: keeping it and retrying"

@@ -96,6 +96,8 @@ func (t *turn) startDue() bool {
 const (
 	firstDelay = 250 * time.Millisecond
 	maxDelay   = 30 * time.Second
+	// unreadableDelay is the shortest of the later delays if the data cannot be read: only a person can change that.
+	unreadableDelay = 5 * time.Second
 )
 
 // restartDelay returns the time between an exit and the next start. The jitter of up to a quarter
