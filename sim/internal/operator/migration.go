@@ -15,11 +15,12 @@ import (
 type migrator struct {
 	world  *world.World
 	random *plan.Random
+	gaveUp bool // finish has failed beside a forced member, after whose end the old cluster can return
 }
 
 // Migrate has an operator cancel and finish the migration at the times of the plan.
 func Migrate(w *world.World) {
-	m := &migrator{w, plan.NewRandom(w.Plan.Seed, "migrator")}
+	m := &migrator{world: w, random: plan.NewRandom(w.Plan.Seed, "migrator")}
 	m.tend()
 	finish := func() {
 		w.At(max(0, time.Duration(w.Plan.Finish)-w.Now), func() {
@@ -49,14 +50,25 @@ func (m *migrator) tend() {
 		if m.world.IsMigrating() {
 			m.world.TendOldMembers()
 			m.replaceHung()
-			m.tend()
+			if slices.ContainsFunc(m.world.Running(), reportsLostQuorum) { // the report says to start the failed members
+				m.world.RestartOldMembers()
+			}
+			if m.gaveUp {
+				m.run("finish", nil)
+			}
 		}
+		m.tend()
 	})
+}
+
+func reportsLostQuorum(n *world.Node) bool {
+	return slices.ContainsFunc(shown(n), func(r states.Report) bool { return r.Code == states.QuorumLost })
 }
 
 // run calls then, which may be nil, once the command has succeeded.
 func (m *migrator) run(command string, then func()) {
 	w := m.world
+	m.gaveUp = false
 	e := w.Migrate(command, func(e *world.Errand) {
 		switch {
 		case e.Err != nil && w.IsMigrating():
@@ -66,6 +78,8 @@ func (m *migrator) run(command string, then func()) {
 			w.At(lookEvery, func() { m.run(command, then) })
 		case then != nil:
 			then()
+		default:
+			m.gaveUp = e.Err != nil
 		}
 	})
 	if m.random.Chance(0.3) {
