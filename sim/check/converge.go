@@ -112,6 +112,7 @@ func (q *Quiet) awaitWhole() (excused string) {
 		case e == nil && w.History.Operated && w.AwaitsApproval(): // until then it is neither joined nor published
 			if paged = cmp.Or(paged, w.Now); w.Now-paged > operatorTime {
 				w.Fail("L1", "no report has led the operator to approve the restored data")
+				return ""
 			}
 			q.restart()
 		case e == nil, paged == 0 && w.Now-q.begun <= 2*time.Minute:
@@ -127,6 +128,7 @@ func (q *Quiet) awaitWhole() (excused string) {
 			q.restart()
 		case e.hasRemedy() && !w.Plan.Old && w.Plan.Claim != "nowhere": // the commands need etcd 3.1, and a claim
 			w.Fail("L1", "%s, and the remedies of the reports have not helped in %s: %s", why, operatorTime, q.pending)
+			return ""
 		default:
 			c.excuses(e, true)
 			w.Trace.Say("", "excused: %s", why)
