@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -37,7 +38,7 @@ func (c *Checker) lookAtClients() {
 
 // shedsOnlyStranded is L8. Seconds in which a daemon does not run do not count.
 func (c *Checker) shedsOnlyStranded() error {
-	served := slices.ContainsFunc(c.world.Nodes, (*world.Node).Serves)
+	served := slices.ContainsFunc(c.world.Nodes, (*world.Node).Serves) || slices.ContainsFunc(c.world.External, (*etcdfake.Node).Serves)
 	for _, n := range c.world.Nodes {
 		if n.Daemon.Agent == nil || n.Daemon.Paused {
 			continue
