@@ -69,6 +69,10 @@ func (t *turn) recordLeft() []Command {
 	if t.Ending.Terminating != Yes || !t.Disk.Joined || !t.isReleased() || t.hasLeft() || t.mayHaveOwnWrites() {
 		return nil
 	}
+	// The recorded voters show whether the data was forced, and its log is read only after the server has stopped.
+	if t.Process.Running != No && !t.selfRemoval && !t.isUnforced() {
+		return nil
+	}
 	return []Command{RecordJoined{votersToRecord(t.Cluster.Members).String()}}
 }
 
