@@ -22,6 +22,11 @@ func (c *Cloud) DisruptZone(zone string, lasts time.Duration) {
 	c.troubles.disruptions = append(c.troubles.disruptions, disruption{zone, c.from(lasts)})
 }
 
+// IsDisrupted reports whether DisruptZone hides an instance now.
+func (c *Cloud) IsDisrupted(instance string) bool {
+	return slices.ContainsFunc(c.troubles.disruptions, func(d disruption) bool { return c.still(d.until) && d.zone == c.zoneOf(instance) })
+}
+
 // disruptionRefusal is the error that a disrupted zone causes for a call. AWS does
 // not document which one it is.
 func (c *Cloud) disruptionRefusal(call Call) error {

@@ -75,7 +75,8 @@ func (c *Checker) reachesService(n *world.Node) bool {
 // serve. Otherwise a partition would look the same.
 func (c *Checker) seesOutage(n *world.Node) bool {
 	return !slices.ContainsFunc(c.world.Nodes, func(other *world.Node) bool {
-		isKnown := other.Terminated && c.daemons[n.Daemon].answers.failed&theGroup == 0 || n.Etcd.SeesDown(other.Etcd)
+		isDescribed := c.daemons[n.Daemon].answers.failed&theGroup == 0 && !c.world.Cloud.IsDisrupted(other.ID)
+		isKnown := other.Terminated && isDescribed || n.Etcd.SeesDown(other.Etcd)
 		return other != n && !isKnown
 	})
 }
