@@ -28,7 +28,7 @@ var duties = []duty{
 	{do: (*turn).keepArchive},
 	{(*turn).compact, []State{LeadingHousekeeping}},
 	{(*turn).clearNoSpace, serving},
-	{(*turn).clearCorrupt, []State{LeadingHousekeeping, Upgrading}},
+	{(*turn).clearCorrupt, []State{LeadingHousekeeping, Upgrading, Leaving}},
 	{(*turn).verifyArchive, serving},
 	{do: (*turn).readClaim},
 	{(*turn).recoverCluster, []State{Running, Upgrading, Leaving}},

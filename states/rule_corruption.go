@@ -24,7 +24,7 @@ const archiveMatchAge = 5 * time.Minute
 // disarms the alarm, so that the upgrade can end. etcd raises it again with its next check.
 func (t *turn) clearCorrupt(v *verdict) {
 	local := t.Local()
-	if !local.leads() {
+	if !local.leads() || t.State == Leaving && !t.awaitsSuccessor() {
 		return
 	}
 	if local.Alarm != corrupt {
@@ -42,6 +42,13 @@ func (t *turn) clearCorrupt(v *verdict) {
 	v.needs.Wide = true
 	v.why += "; " + why
 	v.report(DatabaseCorrupt, "members have different data (alarm CORRUPT), and clients cannot write: "+why)
+}
+
+// awaitsSuccessor reports whether the last voter is being terminated. No learner is promoted under
+// the alarm, so it cannot leave the repair to the next leader.
+func (t *turn) awaitsSuccessor() bool {
+	n, _ := t.Cluster.Voters()
+	return n == 1 && t.Ending.Terminating == Yes && t.Ending.Shutdown != Yes && !t.endsWithGroup()
 }
 
 // settleDispute raises the alarm if the archive writer has found that members differ. etcd itself

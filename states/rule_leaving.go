@@ -218,8 +218,7 @@ func (t *turn) handOverClaim(v *verdict) bool {
 }
 
 // makeRoom is the housekeeping of a leader that cannot leave before others have joined. No instance
-// can join while terminated ones are members, hold the upgrade lock, or are most of the claim, or
-// under the alarm CORRUPT.
+// can join while terminated ones are members, hold the upgrade lock, or are most of the claim.
 func (t *turn) makeRoom(v *verdict) {
 	switch u := &t.Cluster.Upgrade; {
 	case u.Known != Yes:
@@ -236,7 +235,6 @@ func (t *turn) makeRoom(v *verdict) {
 			v.why = "leader: " + releasing
 		}
 	}
-	t.clearCorrupt(v)
 }
 
 func (t *turn) moveLeadership(v verdict, next *Member) verdict {
