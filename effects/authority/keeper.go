@@ -387,11 +387,12 @@ func (k *Keeper) Run(ctx context.Context, tell func(error)) {
 	}
 }
 
-// clockCheck is how often the keeper looks whether the clock was set.
+// clockCheck is how often the keeper looks whether the clock was set, or a file was deleted.
 const clockCheck = 5 * time.Second
 
 // sleep waits for a duration, or until ctx ends. It returns early if the clock is set or the machine
-// is resumed: timers do not notice that, and the certificates may be invalid from then on.
+// is resumed: timers do not notice that, and the certificates may be invalid from then on. It also
+// returns if a file is missing, because etcd does not start without it.
 func (k *Keeper) sleep(ctx context.Context, wait time.Duration) {
 	for ; wait > 0; wait -= clockCheck {
 		step := min(wait, clockCheck)
@@ -401,10 +402,18 @@ func (k *Keeper) sleep(ctx context.Context, wait time.Duration) {
 			return
 		case <-time.After(step):
 		}
-		if k.now().Sub(expected).Abs() > time.Second {
+		if k.now().Sub(expected).Abs() > time.Second || k.lacksFile() {
 			return
 		}
 	}
+}
+
+func (k *Keeper) lacksFile() bool {
+	files := []string{k.Server.Key, k.Server.CA, k.Server.Cert, k.Root.Cert, k.Peers.Cert, k.Peers.CA}
+	return slices.ContainsFunc(files, func(file string) bool {
+		_, err := os.Stat(file)
+		return errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 // refresh renews the certificates if that is due, if they do not fit the instance, or if their

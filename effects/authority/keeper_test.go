@@ -253,6 +253,31 @@ func TestKeeper_RenewsSoonAfterTheClockIsCorrected(t *testing.T) {
 	}
 }
 
+// etcd does not start without them, and the next renewal can be a day away.
+func TestKeeper_ReplacesDeletedFilesSoon(t *testing.T) {
+	k := newKeeper(t, newKMS(), "127.0.0.1")
+	for _, file := range []string{k.Server.Key, k.Server.CA, k.Peers.Cert, k.Root.Cert, filepath.Dir(k.Server.Cert)} {
+		synctest.Test(t, func(t *testing.T) {
+			started()
+			const deleted = time.Minute + time.Second
+			time.AfterFunc(deleted, func() {
+				if err := os.RemoveAll(file); err != nil {
+					t.Error(err)
+				}
+			})
+			ctx, stop := context.WithTimeout(t.Context(), deleted+clockCheck)
+			defer stop()
+			k.Run(ctx, func(error) {})
+			if err := k.Valid(); err != nil {
+				t.Fatalf("%s was deleted: %v", file, err)
+			}
+			if err := errors.Join(connect(t, k.Peers, k.Peers), connect(t, k.Server, k.Root)); err != nil {
+				t.Errorf("%s was deleted: %v", file, err)
+			}
+		})
+	}
+}
+
 // They are valid again when the clock is corrected, even if KMS is down then.
 func TestKeeper_KeepsCertificatesWhileTheClockIsOutsideTheValidityOfTheCA(t *testing.T) {
 	k := newKeeper(t, newKMS(), "127.0.0.1")

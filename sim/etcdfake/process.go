@@ -120,10 +120,9 @@ func (v processView) Start(start states.StartEtcd) error {
 		return errors.New("the data directory does not fit the start")
 	}
 	now, exits := w.Now(), processView{n}.Inspect().Exits
-	if len(n.fails) > 0 && n.fails[0] == states.ExitUnstarted {
-		n.fails = n.fails[1:]
+	if err := n.refusesStart(&start); err != nil {
 		n.last = states.Process{Running: states.No, Minor: start.Minor, Exited: now, Reason: states.ExitUnstarted, Exits: exits + 1}
-		return errors.New("no such server")
+		return err
 	}
 	if start.State != states.ClusterRestart { // also if the disk was replaced after the start was recorded
 		n.disk.encryption, n.disk.keyed = start.Encryption, n.Key != ""
@@ -141,6 +140,18 @@ func (v processView) Start(start states.StartEtcd) error {
 		n.proc.exitIn(n.UnfitAfter, states.ExitCrash, "this server does not run here")
 	}
 	w.settle()
+	return nil
+}
+
+// refusesStart returns why the supervisor starts no server.
+func (n *Node) refusesStart(start *states.StartEtcd) error {
+	switch {
+	case len(n.fails) > 0 && n.fails[0] == states.ExitUnstarted:
+		n.fails = n.fails[1:]
+		return errors.New("no such server")
+	case n.Key != "" && n.trust == "" && start.Encryption.HasCertificates(): // etcd would exit with 1 (seen with 3.5 and 3.7)
+		return errors.New("waiting for its certificates")
+	}
 	return nil
 }
 
