@@ -218,7 +218,7 @@ func (w *fakeWatch) Next(ctx context.Context, wait time.Duration) ([]*mvccpb.Eve
 		}
 		compacted, revision, changed := w.compacted, w.revision(), w.changed
 		var list []*mvccpb.Event
-		for w.next <= revision && len(w.history[w.next-2]) == 0 { // its deletions are compacted
+		for w.next >= compacted && w.next <= revision && len(w.history[w.next-2]) == 0 { // its deletions are compacted
 			w.next++
 		}
 		if w.next >= compacted && w.next <= revision {

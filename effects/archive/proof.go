@@ -151,13 +151,14 @@ func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err err
 	var differs error
 	for first := true; len(list) > 0; {
 		events, err := watch.Next(ctx, toCompare)
+		hasEnded := errors.Is(err, io.EOF) // the database of a stopped server has no more
 		switch {
-		case errors.Is(err, io.EOF): // the database of a stopped server lacks them
+		case (hasEnded || err == nil && len(events) == 0) && first && list[0].deletes: // see below
+			first, list = false, list[1:]
+		case hasEnded:
 			return same, fmt.Errorf("%w: revision %d is missing", errDiverged, list[0].revision)
 		case err != nil:
 			return same, err
-		case len(events) == 0 && first && list[0].deletes: // see below
-			first, list = false, list[1:]
 		case len(events) == 0:
 			return same, errStalled
 		}
@@ -346,7 +347,7 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 		return true, nil
 	case e.reach() <= 1: // there was nothing to archive yet
 		return true, nil
-	case state.Final && state.Revision <= e.last, e.isAheadOf(state): // it has nothing to add
+	case state.Final && state.Revision <= e.last, e.isAheadOf(state): // the folder reaches at least as far
 		return true, nil
 	}
 	return false, errUnproven

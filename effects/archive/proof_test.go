@@ -324,7 +324,8 @@ func TestFinish_MemberThatLagsBeginsNoFolder(t *testing.T) {
 				}
 				b.revoke(0, "k")
 				lagging := b.twin().etcd
-				lagging.history, lagging.compacted = slices.Clone(b.etcd.history), b.etcd.revision()+1
+				lagging.history, lagging.compacted = slices.Clone(b.etcd.history), b.etcd.revision()
+				clear(lagging.history[1:]) // before 3.5.18, the compaction leaves no record of k or of its deletion
 				b.write(5, 20*time.Minute)
 				time.Sleep(time.Hour)
 				stop()

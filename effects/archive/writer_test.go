@@ -610,7 +610,11 @@ func (w finalWatch) Next(ctx context.Context, wait time.Duration) ([]*mvccpb.Eve
 	if w.next > w.revision() {
 		return nil, io.EOF
 	}
-	return w.fakeWatch.Next(ctx, wait)
+	list, err := w.fakeWatch.Next(ctx, wait)
+	if err == nil && len(list) == 0 { // only compacted deletions were left
+		err = io.EOF
+	}
+	return list, err
 }
 
 func TestFinish_RetriesUntilStoreAnswers(t *testing.T) {
