@@ -22,10 +22,12 @@ func (c *Checker) keepsOldQuorum() error {
 	if cluster == nil {
 		return nil
 	}
-	old, voters := c.countOld()
 	// The operator's request to commit can fail, and daemons see only the record.
-	isOpen := !w.History.Committed || strings.HasPrefix(cluster.Key(effects.MigrationKey).Value, string(states.MigrationJoined))
-	if isOpen && old < states.Quorum(voters+1) {
+	if w.History.Committed && !strings.HasPrefix(cluster.Key(effects.MigrationKey).Value, string(states.MigrationJoined)) {
+		return nil
+	}
+	old, voters := c.countOld()
+	if old < states.Quorum(voters+1) {
 		c.noRoomUntil = math.MaxInt64
 	}
 	if w.History.Committed {
