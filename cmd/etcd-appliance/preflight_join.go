@@ -67,7 +67,7 @@ func checkJoin(ctx context.Context, c *config.Config, ca *operator.ExistingCA) (
 	}
 	_, _, e.RootErr = etcd.Roles(ctx, endpoints, "root")
 	port := peerport.New(peerport.Config{Port: c.PeerPort, TLS: peers})
-	web := etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(clients)})
+	web := migration.NewWebClient(clients)
 	defer web.Close()
 	var healthy []string
 	for _, m := range list.Members {

@@ -55,7 +55,7 @@ func (c *Command) Run(
 	if endpoints = append(endpoints, ClientURLs(c.Config, settings != nil, c.Config.Join...)...); len(endpoints) == 0 {
 		return outcome, err
 	}
-	etcd, web := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(settings)}), etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(settings)})
+	etcd, web := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(settings)}), NewWebClient(settings)
 	defer etcd.Close()
 	defer web.Close()
 	m.Clock, m.Parallel, m.Person = archive.SystemClock{}, clusterview.Parallel, terminal{bufio.NewScanner(c.In), c.Out}
@@ -70,6 +70,12 @@ func (c *Command) Run(
 	}
 	outcome, err = run(&m, ctx)
 	return outcome, c.explain(ctx, err, endpoints)
+}
+
+// NewWebClient returns a client for the metrics and settings of members. It waits longer than a daemon,
+// because no other member can answer for a busy one, and a missing answer ends the command.
+func NewWebClient(settings *tls.Config) *etcdv2.Etcd {
+	return etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(settings), Attempt: 5 * time.Second})
 }
 
 // ClientURLs returns the client URLs of members at hosts.
