@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -240,11 +241,34 @@ func (n *neighbour) loseAll() {
 	for _, in := range lost.InService() {
 		ids = append(ids, in.ID)
 	}
+	n.killServers(ids)
 	if err := n.Destroy(n.ctx, ids...); err != nil { // through the lifecycle hooks, the cluster would survive
 		n.t.Fatal(err)
 	}
 	n.another(lost)
 	n.settles(func(*clusterview.View) error { return nil })
+}
+
+// killServers makes all instances refuse connections at once. Destroy alone leaves them silent until
+// the cloud has killed them. If that outlasts retry_timeout, Patroni 3.0.2 can step down in spite of its
+// failsafe mode: TestClients covers that case.
+func (n *neighbour) killServers(instances []string) {
+	var daemons, servers []int
+	for _, id := range instances {
+		daemons, servers = append(daemons, n.DaemonPID(id)), append(servers, n.EtcdPID(id))
+	}
+	send := func(signal syscall.Signal, pids []int) {
+		for _, pid := range pids {
+			if pid == 0 {
+				n.t.Fatalf("a process is missing: daemons %d, servers %d", daemons, servers)
+			}
+			if err := syscall.Kill(pid, signal); err != nil {
+				n.t.Fatal(err)
+			}
+		}
+	}
+	send(syscall.SIGSTOP, daemons) // they would restart their servers
+	send(syscall.SIGKILL, servers)
 }
 
 func (n *neighbour) settles(also func(*clusterview.View) error) {
