@@ -14,6 +14,8 @@ func (t *turn) readClaim(v *verdict) {
 	case t.Claim.Store == ClaimNowhere:
 	case isStuck && (t.Cluster.Known != Yes || t.Disk.State == DiskBroken): // unreadable data does not show whose cluster answers
 		atMost(&v.needs.Zone, slow)
+	case t.State == Joining && t.isAwaitedInVain(): // a leader may have listed this instance since: see unlistSelfInClaim
+		atMost(&v.needs.Zone, slow)
 	case t.Process.Running != Yes && t.Process.Exits < failedStarts:
 	case t.State == LeadingHousekeeping && t.Archive.Configured: // only an archived cluster can be replaced while it has a leader
 		atMost(&v.needs.Zone, restZone/2)

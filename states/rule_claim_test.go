@@ -26,3 +26,17 @@ func TestUnlistSelfInClaim_ClosesClaimOfClusterThatHasFormed(t *testing.T) {
 		}
 	}
 }
+
+// A leader can have listed this instance after it last read the claim.
+func TestUnlistSelfInClaim_ReadsClaimAgainWhenQuorumIsTerminated(t *testing.T) {
+	for others, reads := range map[string]bool{"terminated": true, "running": false} {
+		d := newCase(t, "daemon i-e of releaseetcd wants 3.7 has 3.7", "recovers after 5m", "state Joining", "disk empty", "process stopped",
+			"claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c, i-d",
+			"group desired 5: i-a running, i-b running, i-c "+others+", i-d "+others+", i-e running",
+			"members no-quorum", "remaining members: i-a applied 90, i-b applied 80, i-c, i-d",
+			"peer i-a answers 7 at 3.7: i-a, i-b, i-c, i-d", "tick 5m", "fresh")
+		if got := d.decide(t); (got.Needs.Zone != 0) != reads {
+			t.Errorf("two voters are %s: %s, needs %+v", others, got.Why, got.Needs)
+		}
+	}
+}
