@@ -40,6 +40,8 @@ type Keeper struct {
 	Peers, Server, Root tlsfiles.Files
 	// Cross reads the trust in an existing cluster; nil if the group joins none.
 	Cross func(ctx context.Context, key *Key, cluster string) (CrossTrust, error)
+	// IsReplaced reports whether the files are meant for other keys now, so that they were deleted on purpose. It may be nil.
+	IsReplaced func() bool
 
 	mu    sync.Mutex       // of the certificates and CA certificates
 	clock func() time.Time // nil: time.Now
@@ -410,10 +412,11 @@ func (k *Keeper) sleep(ctx context.Context, wait time.Duration) {
 
 func (k *Keeper) lacksFile() bool {
 	files := []string{k.Server.Key, k.Server.CA, k.Server.Cert, k.Root.Cert, k.Peers.Cert, k.Peers.CA}
-	return slices.ContainsFunc(files, func(file string) bool {
+	isMissing := func(file string) bool {
 		_, err := os.Stat(file)
 		return errors.Is(err, fs.ErrNotExist)
-	})
+	}
+	return slices.ContainsFunc(files, isMissing) && (k.IsReplaced == nil || !k.IsReplaced())
 }
 
 // refresh renews the certificates if that is due, if they do not fit the instance, or if their

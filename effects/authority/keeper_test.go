@@ -278,6 +278,25 @@ func TestKeeper_ReplacesDeletedFilesSoon(t *testing.T) {
 	}
 }
 
+func TestKeeper_LeavesDeletedFilesToOtherKeys(t *testing.T) {
+	k := newKeeper(t, newKMS(), "127.0.0.1")
+	k.IsReplaced = func() bool { return true }
+	synctest.Test(t, func(t *testing.T) {
+		started()
+		time.AfterFunc(time.Minute, func() {
+			if err := os.Remove(k.Peers.CA); err != nil {
+				t.Error(err)
+			}
+		})
+		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer stop()
+		k.Run(ctx, func(error) {})
+		if ca, err := Read(k.Peers.CA); err == nil {
+			t.Errorf("the next daemon would trust only %s", ca.Subject.CommonName)
+		}
+	})
+}
+
 // They are valid again when the clock is corrected, even if KMS is down then.
 func TestKeeper_KeepsCertificatesWhileTheClockIsOutsideTheValidityOfTheCA(t *testing.T) {
 	k := newKeeper(t, newKMS(), "127.0.0.1")

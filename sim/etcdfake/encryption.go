@@ -131,8 +131,7 @@ func (v diskView) UseKey(names string) error {
 // authority is the certificates of an instance.
 type authority struct {
 	*Node
-	keys     states.Trust // with which the daemon has started
-	signs    func() bool  // whether KMS signs
+	signs    func() bool // whether KMS signs
 	prepared states.Trust
 }
 
@@ -141,16 +140,10 @@ func (n *Node) Authority(signs func() bool) effects.Authority {
 	if n.trust == "" {
 		n.trust = states.Trust(n.Key)
 	}
-	return &authority{Node: n, keys: states.Trust(n.Key), signs: signs}
+	return &authority{Node: n, signs: signs}
 }
 
-// InUse also stands for the renewal, which replaces deleted certificates.
-func (a *authority) InUse() states.Trust {
-	if a.trust == "" && a.signs() {
-		a.trust = a.keys
-	}
-	return a.trust
-}
+func (a *authority) InUse() states.Trust { return a.trust }
 
 func (a *authority) Valid() bool { return a.signs() }
 

@@ -202,3 +202,19 @@ func TestUseKey_LeavesNoCertificateOfEarlierKey(t *testing.T) {
 		t.Errorf("the next daemon would trust only %s", ca.Subject.CommonName)
 	}
 }
+
+func TestUseCertificates_NoticesKeysOfAnotherDaemon(t *testing.T) {
+	instancetest.OnInstance(t)
+	instancetest.CreateKey(t, "alias/etcd")
+	c := instancetest.WithAuthority(t)
+	dir, keeper := openDir(t, c.DataDir), newKeeper(&c, &awsclient.Clients{})
+	r, err := useCertificates(t.Context(), &c, dir, keeper, zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.stop()
+	before := keeper.IsReplaced()
+	if err := dir.UseKey("alias/new"); err != nil || before || !keeper.IsReplaced() {
+		t.Errorf("replaced before: %t, after: %t, %v", before, keeper.IsReplaced(), err)
+	}
+}

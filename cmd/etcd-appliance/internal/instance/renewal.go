@@ -3,6 +3,7 @@ package instance
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"sync"
@@ -47,6 +48,7 @@ func useCertificates(
 	if dir.Inspect().State != states.DiskEmpty || keeper.Valid() == nil {
 		ready()
 	}
+	keeper.IsReplaced = watchStoredKeys(c.DataDir)
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	r.stop = func() { cancel(); running.Wait() }
@@ -59,6 +61,17 @@ func useCertificates(
 		})
 	})
 	return r, nil
+}
+
+// watchStoredKeys returns whether other keys were stored since the call. On a filesystem without
+// locks a second daemon can do that, and its successor could not use certificates of this one's keys.
+func watchStoredKeys(dataDir string) (hasChanged func() bool) {
+	read := func() string {
+		text, _ := datadir.ReadFile(filepath.Join(dataDir, datadir.KeyFile)) // usually there is none
+		return string(text)
+	}
+	first := read()
+	return func() bool { now := read(); return now != "" && now != first }
 }
 
 // prepareDir records in the data directory where the certificates come from.
