@@ -208,6 +208,18 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 	return slices.ContainsFunc(voters, outside) && (t.Group.Known != Yes || t.mayBeElsewhere(group))
 }
 
+// groupMayContinueElsewhere stands in for a claim that cannot be read. Any other instance may be a
+// voter, also a terminating one: its lifecycle hook holds it while the quorum needs it.
+func (t *turn) groupMayContinueElsewhere() bool {
+	var others VoterSet
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.ID != t.Self.ID && (in.InGroup || in.Leaving) && in.State != InstanceTerminated {
+			others = append(others, Voter{Instance: in.ID})
+		}
+	}
+	return t.mayContinueElsewhere(t.groupVoters()) || t.mayBeElsewhere(others)
+}
+
 // rivalAge is how long the answer of a peer proves that it has its data: longer than two pauses
 // between the starts of a server that keeps exiting.
 const rivalAge = 90 * time.Second
