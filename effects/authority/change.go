@@ -91,7 +91,7 @@ func (c *Change) Use(trust states.Trust) error {
 	k := c.Keeper
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, file := range []string{k.Server.CA, k.Server.Cert, k.Root.Cert, k.Peers.Cert, k.Peers.CA} { // the last one shows which keys are in use
+	for _, file := range k.certificateFiles() {
 		text, err := datadir.ReadFile(beside(file))
 		if err != nil {
 			return err

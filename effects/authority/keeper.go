@@ -410,8 +410,14 @@ func (k *Keeper) sleep(ctx context.Context, wait time.Duration) {
 	}
 }
 
+// certificateFiles returns the files in the order of their replacement: the last one shows which keys are in use.
+func (k *Keeper) certificateFiles() []string {
+	return []string{k.Server.CA, k.Server.Cert, k.Root.Cert, k.Peers.Cert, k.Peers.CA}
+}
+
+// lacksFile reports whether a file is missing that this keeper should write again.
 func (k *Keeper) lacksFile() bool {
-	files := []string{k.Server.Key, k.Server.CA, k.Server.Cert, k.Root.Cert, k.Peers.Cert, k.Peers.CA}
+	files := append(k.certificateFiles(), k.Server.Key)
 	isMissing := func(file string) bool {
 		_, err := os.Stat(file)
 		return errors.Is(err, fs.ErrNotExist)
