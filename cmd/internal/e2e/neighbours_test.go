@@ -28,6 +28,8 @@ type neighbour struct {
 	dir    string // stands for /etc
 	blocks []string
 
+	needsRefusal bool // the program survives a total loss only if connections are refused: see killServers
+
 	examples map[string]string // commands of the programs of docs/clients.md
 	clients  []*client
 }
@@ -241,7 +243,9 @@ func (n *neighbour) loseAll() {
 	for _, in := range lost.InService() {
 		ids = append(ids, in.ID)
 	}
-	n.killServers(ids)
+	if n.needsRefusal {
+		n.killServers(ids)
+	}
 	if err := n.Destroy(n.ctx, ids...); err != nil { // through the lifecycle hooks, the cluster would survive
 		n.t.Fatal(err)
 	}
@@ -317,6 +321,7 @@ func TestNeighbours_Patroni(t *testing.T) {
 	n := newNeighbour(ctx, t, "Patroni", "patroni", "setpriv")
 	n.run("systemctl start etcd-certificate-client.service") // as root, and Patroni must still read the files
 	nodes := n.startPatroni(patroniConfig)
+	n.needsRefusal = true
 	n.survives(func(ctx context.Context) error { return patroniIs(ctx, nodes["pg1"], "primary") })
 	for name, api := range nodes {
 		response, err := http.Get("http://" + api + "/patroni")
