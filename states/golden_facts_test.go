@@ -380,7 +380,8 @@ func (d *goldenCase) claim(rest string) error {
 		}
 		for _, words := range list {
 			id, address, _ := parseInstance(words[0])
-			c.Record.Members = append(c.Record.Members, ClaimMember{ID: id, Address: address})
+			m := Member{Name: id, Address: address}
+			c.Record.Members = append(c.Record.Members, ClaimMember{ID: m.Key(), Address: address})
 		}
 	default:
 		return fmt.Errorf("claim %q", head[0])

@@ -42,13 +42,33 @@ func (t *turn) removed() Fact {
 // recordedVoters returns the voters in the record beside the data.
 func (t *turn) recordedVoters() VoterSet { return ParseVoters(t.Disk.KnownVoters) }
 
+// isClaimed reports whether the claim is that of the cluster that answers.
+func (t *turn) isClaimed() bool {
+	return t.Claim.Exists == Yes && t.Claim.Record.Cluster(t.PeerTLS, t.PeerPort) == t.Cluster.ID
+}
+
 // claimedVoters returns the voters in the claim of the cluster that answers. They have no IDs.
 // External ones do not count, because nothing would ever prove that a removed one is gone.
 func (t *turn) claimedVoters() VoterSet {
-	if t.Claim.Exists != Yes || t.Claim.Record.Cluster(t.PeerTLS, t.PeerPort) != t.Cluster.ID {
+	if !t.isClaimed() {
 		return nil
 	}
 	return slices.DeleteFunc(t.Claim.Record.voters(), func(v Voter) bool { return !IsInstanceID(v.Instance) })
+}
+
+// continuesOldCluster reports whether the member list of a migration is the cluster, whichever instances
+// it lacks. No instance was forced, because that removes all old members. An old member may have been,
+// so the missing voters must be no quorum. Voters are recorded only once the old members are gone.
+func (t *turn) continuesOldCluster() bool {
+	if t.Cluster.Known != Yes || !t.isMigrating() || t.Disk.KnownVoters != "" {
+		return false
+	}
+	if t.Claim.Exists == No { // no instance has led yet
+		external, _ := ExternalVoters(t.Cluster.Members)
+		return external > 1
+	}
+	unlisted := func(v Voter) bool { return !hasInstance(t.Cluster.Members, v.Instance) }
+	return t.isClaimed() && !t.Claim.Record.voters().IsQuorum(unlisted)
 }
 
 // groupVoters returns the instances of the group as if all were voters. The record can be lost, or
@@ -109,6 +129,9 @@ func (t *turn) mayRegroup(voters VoterSet) bool {
 // isOutvoted reports whether this member can be a quorum of no set of voters that it knows of. Each
 // can lack a voter: the record can be lost, the claim old, and Auto Scaling can omit an instance.
 func (t *turn) isOutvoted() bool {
+	if t.continuesOldCluster() {
+		return true
+	}
 	return t.Group.Known == Yes && !slices.ContainsFunc(append(t.votersElsewhere(), t.recordedVoters(), t.claimedVoters()), t.mayRegroup)
 }
 
@@ -206,6 +229,11 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 	}
 	outside := func(v Voter) bool { in, _ := t.Group.Instance(v.Instance); return !in.Unhealthy && t.isElsewhere(v) }
 	return slices.ContainsFunc(voters, outside) && (t.Group.Known != Yes || t.mayBeElsewhere(group))
+}
+
+// mayJoinFork reports whether the cluster may be outside the member list that a new instance has found.
+func (t *turn) mayJoinFork() bool {
+	return !t.continuesOldCluster() && (t.mayContinueElsewhere(t.claimedVoters()) || t.claimIsUnread() && t.groupMayContinueElsewhere())
 }
 
 // groupMayContinueElsewhere stands in for a claim that cannot be read. Any other instance may be a

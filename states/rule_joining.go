@@ -151,7 +151,7 @@ func (t *turn) addSelf(v *verdict, minor MinorVersion) {
 		v.commands = t.releaseJoinLock()
 		return
 	}
-	if t.mayContinueElsewhere(t.claimedVoters()) || t.claimIsUnread() && t.groupMayContinueElsewhere() {
+	if t.mayJoinFork() {
 		v.why, v.commands = "waiting: the member list lacks most members of the claim, which may still be the cluster", t.releaseJoinLock()
 		v.needs.Zone = slow
 		return

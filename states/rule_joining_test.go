@@ -138,3 +138,30 @@ func TestAddSelf_CountsTerminatingInstanceWhileClaimIsUnread(t *testing.T) {
 		}
 	}
 }
+
+// The member of i-a is missing, and its instance runs. It was removed, or h-h was forced.
+func TestMigration_CountsOldMembersOfClaim(t *testing.T) {
+	for _, c := range []struct {
+		claim, members string
+		isCluster      bool
+	}{
+		{"h-h, h-i, h-j, i-a", "h-h, h-i, h-j", true},
+		{"h-h, h-i, h-j, i-a", "h-h, h-i", true},
+		{"h-h, h-i, h-j, i-a", "h-h", false},
+		{"h-h, i-a", "h-h", true},
+	} {
+		common := []string{
+			"existing h-h", "tick 1s", "group desired 1: i-a running, i-d running", "claim formed 7 releaseetcd: " + c.claim,
+			"peer h-h answers 7 at 3.7: " + c.members, "peer h-i answers 7 at 3.7: " + c.members, "peer h-j answers 7 at 3.7: " + c.members,
+			"members 7 at 3.7 leader h-h: " + c.members, "migration committed h-h",
+		}
+		fresh := []string{"daemon i-d of releaseetcd wants 3.7 has 3.7", "state Joining", "disk empty", "process stopped"}
+		if got := newCase(t, append(fresh, common...)...).decide(t); contains[HoldJoinLock](got) != c.isCluster {
+			t.Errorf("%+v: i-d: %s, commands %v", c, got.Why, got.Commands)
+		}
+		removed := []string{"daemon i-a of releaseetcd wants 3.7 has 3.7", "state Running", "disk member 3.7 joined", "process ended removed 1 times 0s ago: removed"}
+		if got := newCase(t, append(removed, common...)...).decide(t); contains[SetAsideData](got) != c.isCluster {
+			t.Errorf("%+v: i-a: %s, commands %v", c, got.Why, got.Commands)
+		}
+	}
+}
