@@ -196,9 +196,9 @@ func (m *Migrate) Finish(ctx context.Context) (Outcome, error) {
 		}
 		return Outcome{}, &Refusal{Err: err, Hint: hint}
 	}
-	if m.showClients(ctx, "the external members", s.External, 0) && !m.Force {
-		return Outcome{}, refuse("clients may still use the external members: nothing was changed",
-			"point them at the group; if their endpoints include it already, add --force")
+	hint := "point them at the group; if their endpoints include it already, add --force"
+	if err := m.checkClients(ctx, "the external members", s.External, 0, hint); err != nil {
+		return Outcome{}, err
 	}
 	if !m.confirm(ctx, fmt.Sprintf("Let all %d instances vote, and remove %s? This cannot be undone.", g.Desired, names(s.External))) {
 		return Outcome{Declined: true}, nil

@@ -15,12 +15,13 @@ type sample struct {
 	err error
 }
 
-// showClients prints the traffic of members, and reports whether clients may use one. So many
-// streams are the daemons' own.
-func (m *Migrate) showClients(ctx context.Context, side string, members []states.Member, own int) (used bool) {
+// checkClients prints the traffic of members, and refuses if clients may use one. So many streams
+// are the daemons' own. The hint says where to move the clients.
+func (m *Migrate) checkClients(ctx context.Context, side string, members []states.Member, own int, hint string) error {
 	if len(members) == 0 {
-		return false
+		return nil
 	}
+	var used, unknown bool
 	m.Person.Say(fmt.Sprintf("Client traffic of %s in %s:", side, m.Observe))
 	before := m.sample(ctx, members)
 	m.Clock.Sleep(ctx, m.Observe)
@@ -36,13 +37,21 @@ func (m *Migrate) showClients(ctx context.Context, side string, members []states
 		case err != nil && member.Health != states.Yes:
 			text = "none, because it is down"
 		case err != nil:
-			text, used = "unknown: "+err.Error(), true
+			text, unknown = "unknown: "+err.Error(), true
 		case requests > 0 || streams > 0:
 			text, used = fmt.Sprintf("%.0f requests, %d open watch or lease streams", requests, streams), true
 		}
 		m.Person.Say(fmt.Sprintf("  %s (%s): %s", cmp.Or(member.Name, "not started"), member.Address, text))
 	}
-	return used
+	switch {
+	case m.Force:
+	case used:
+		return refuse("clients may still use "+side+": nothing was changed", hint)
+	case unknown:
+		return refuse("clients may still use "+side+", whose traffic could not be measured: nothing was changed",
+			"check that /metrics responds at their client URLs, and run this again; if no client uses them, add --force")
+	}
+	return nil
 }
 
 func (m *Migrate) sample(ctx context.Context, members []states.Member) []sample {

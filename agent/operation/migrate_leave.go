@@ -30,9 +30,9 @@ func (m *Migrate) Leave(ctx context.Context) (Outcome, error) {
 	if m.Archived {
 		own = 1
 	}
-	if m.showClients(ctx, "the instances", s.Group, own) && !m.Force {
-		return Outcome{}, refuse("clients may still use the instances: nothing was changed",
-			"point them at the external members; if their endpoints include those already, add --force")
+	hint := "point them at the external members; if their endpoints include those already, add --force"
+	if err := m.checkClients(ctx, "the instances", s.Group, own, hint); err != nil {
+		return Outcome{}, err
 	}
 	m.Person.Say("These members remain. Clients must use their addresses, and the archive ends:")
 	for i := range s.External {

@@ -161,6 +161,7 @@ func TestMigrate_ChangesOnlyWhatIsSafe(t *testing.T) {
 		"leave beside a dead member":         {leave, func(v *move, _ *Migrate) { v.down = []string{"old2"} }, "scale:2 scale:1 scale:0 record:", ""},
 		"leave of an earlier release's move": {leave, ofRelease, "scale:2 scale:0", ""},
 		"leave without an old quorum":        {leave, func(v *move, _ *Migrate) { v.down = []string{"old1", "old2"} }, "", "no quorum"},
+		"leave with unknown traffic":         {leave, func(_ *move, m *Migrate) { m.Metrics = (&move{down: []string{"i-b"}}).metrics }, "", "could not be measured"},
 		"leave with clients":                 {leave, func(v *move, _ *Migrate) { v.used = []string{"i-b"} }, "", "clients may"},
 		"leave with the archive's watch":     {leave, func(v *move, m *Migrate) { v.used, m.Archived = []string{"i-b"}, true }, "scale:0 record:", ""},
 		"leave with another cluster's group": {leave, func(v *move, _ *Migrate) { v.instances = strings.Fields("i-x i-y i-z") }, "", "another one"},
