@@ -31,6 +31,9 @@ func (t *turn) restoreData(needs Needs) verdict {
 		}
 	case t.claimMayBeStale():
 		v.why = "this instance has just left the cluster of the claim as replaced: waiting for a newer claim"
+	case t.hasLostRestoredData():
+		v.why = "the restored cluster has lost its data: replacing it"
+		v.commands = []Command{UpdateClaim{Old: *r, New: t.claimToRestoreAgain()}}
 	case t.awaitsDrain():
 		v.why = "waiting for the last changes to reach the archive"
 	default:
@@ -48,11 +51,31 @@ func (t *turn) restoreData(needs Needs) verdict {
 const staleClaim = 2 * time.Minute
 
 // claimMayBeStale reports whether an earlier read has shown the cluster of this claim as replaced. A
-// restore would bring that cluster back, with the IDs of a member that has already voted in it.
+// newer claim probably exists then.
 func (t *turn) claimMayBeStale() bool {
 	return t.Now.Sub(t.Aside.Added) < staleClaim && slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool {
 		return d.Replaced && t.Claim.Record.forms(d.Cluster, t.PeerPort)
 	})
+}
+
+// hasLostRestoredData reports whether the empty disk has had the data of the claim's cluster. That may
+// have served and archived writes, although its leader has not closed the claim.
+func (t *turn) hasLostRestoredData() bool {
+	r := &t.Claim.Record
+	return t.ranToken == r.Token || slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool { return r.forms(d.Cluster, t.PeerPort) })
+}
+
+// claimToRestoreAgain returns a claim that restores the lost cluster of this one, or else the data
+// with which that had begun. The new token gives it another cluster ID.
+func (t *turn) claimToRestoreAgain() ClaimRecord {
+	old := &t.Claim.Record
+	lost, from := old.Cluster(t.PeerTLS, t.PeerPort), old.Restore
+	if from.Cluster == 0 {
+		from.Cluster = lost
+	} else {
+		from.Lost = min(from.Lost+1, maxReplaced)
+	}
+	return old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, t.newToken()+automatic, from, lost)
 }
 
 // remedyOfBlockedRestore names the instance that keeps a restore from starting.

@@ -26,6 +26,7 @@ type memory struct {
 	dropped  time.Time // the start of the last server that was stopped because its member was removed
 	unforced time.Time // the start of the last server that was shown not to be forced
 	ran      server    // the last one that ran on the data of a known cluster
+	ranToken string    // of the last restored data on which a server ran
 	led      time.Time // when the server last had a leader
 	disputed bool      // [turn.suspectsFork] was true when the server last showed its member list
 	expelled bool      // the last turn has reported a removal that is not confirmed

@@ -156,19 +156,13 @@ func (t *turn) newClaim() ClaimRecord {
 // claimAfterLoss returns the claim that replaces that of a cluster whose instances are all
 // terminated.
 func (t *turn) claimAfterLoss() ClaimRecord {
-	old, next := &t.Claim.Record, t.newClaim()
+	next := t.newClaim()
 	next.Token += automatic
 	if t.neverFormed() {
 		return next
 	}
-	lost, from := old.Cluster(t.PeerTLS, t.PeerPort), old.Restore
-	from.Kept = false // the instance that had the data is terminated
-	if from.Cluster == 0 {
-		from.Cluster = lost
-	} else {
-		from.Lost = min(from.Lost+1, maxReplaced)
-	}
-	restored := old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, next.Token, from, lost)
+	restored := t.claimToRestoreAgain()
+	restored.Restore.Kept = false // the instance that had the data is terminated
 	if t.restoresAfterLoss() {
 		return restored
 	}
