@@ -24,7 +24,7 @@ func (t *turn) updateClaim(v *verdict) {
 	if ours {
 		want.Token = c.Record.Token
 	}
-	if ours && t.Archive.Configured && t.Archive.Complete.IsZero() { // after a total loss now, the cluster begins once more with the same data
+	if ours && t.Archive.Configured && !t.hasArchived() { // after a total loss now, the cluster begins once more with the same data
 		want.Restore = t.restoredFrom()
 	}
 	switch {
@@ -43,6 +43,12 @@ func (t *turn) updateClaim(v *verdict) {
 		v.commands = append(v.commands, UpdateClaim{Old: c.Record, New: want})
 		v.needs.Zone = medium
 	}
+}
+
+// hasArchived reports whether this daemon has archived the cluster of its server. The facts of a
+// writer outlive it, so those from before the server's start can be of a replaced cluster.
+func (t *turn) hasArchived() bool {
+	return !t.Archive.Complete.IsZero() && !t.Archive.Started.Before(t.Process.Started)
 }
 
 func (t *turn) allStarted() bool {
