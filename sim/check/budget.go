@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
+	"github.com/etcd-appliance/etcd-appliance/sim/world"
 )
 
 // Call is a call of a daemon to AWS or etcd.
 type Call struct {
 	daemon *daemon
 	kind   callKind
+	region int   // of a call to AWS, as an index in [world.Regions]
 	err    error // of a call to AWS
 }
 
@@ -77,20 +79,28 @@ var callsOfAWS = func() map[string]callKind {
 type calls struct {
 	begun time.Duration
 	made  [callKinds]uint16
-	rows  [callKinds]struct {
+	rows  [len(world.Regions)][callKinds]struct { // a response of one region says nothing about another
 		begun  time.Duration
 		failed int
 	}
 }
 
+// failsToDescribe reports whether the last request for the group or the instances of a region has failed.
+func (c *calls) failsToDescribe(region int) bool {
+	return c.rows[region][callGroups].failed+c.rows[region][callInstances].failed > 0
+}
+
 // checksOfCalls are those that look at calls. Calls are most of what happens in a run, so the others are not even asked.
 var checksOfCalls = slices.DeleteFunc(slices.Clone(checks), func(k Check) bool { return k.Call == nil })
 
-// count asks the checks after a call.
-func (d *daemon) count(kind callKind, err error) {
+// count asks the checks after a call to etcd.
+func (d *daemon) count(kind callKind) { d.countIn(0, kind, nil) }
+
+// countIn asks the checks after a call to a region.
+func (d *daemon) countIn(region int, kind callKind, err error) {
 	for i := range checksOfCalls {
 		k := &checksOfCalls[i]
-		if err := k.Call(&Call{d, kind, err}); err != nil {
+		if err := k.Call(&Call{d, kind, region, err}); err != nil {
 			d.world.Fail(k.ID, "%v", err)
 		}
 	}
@@ -113,7 +123,7 @@ func keepsBudget(c *Call) error {
 		}
 		return fmt.Errorf("%s: %d calls of %s in %s", d.node, n, name, now-made.begun)
 	}
-	row := &made.rows[c.kind]
+	row := &made.rows[c.region][c.kind]
 	if c.err == nil || !budgets[c.kind].retries {
 		row.failed = 0
 		return nil

@@ -63,7 +63,7 @@ func (c *Command) run(do func() error) error {
 		return c.check(do)
 	}
 	if c.lane == "etcd" {
-		d.count(callEdit, nil)
+		d.count(callEdit)
 	}
 	c.before.issued = d.process.Slept
 	defer d.world.Faults.Command(d.process, c.name)()

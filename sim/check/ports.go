@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +34,7 @@ func (p checkedProcess) Start(s states.StartEtcd) error {
 	served := d.world.Served()
 	err := (&Command{daemon: d, name: startEtcd, start: s}).run(func() error {
 		if n.Etcd.Process().Inspect().Reason != states.ExitStopped {
-			d.count(callStart, nil)
+			d.count(callStart)
 		}
 		err := p.Process.Start(s)
 		if n.RanBefore == s.Minor && n.Etcd.Running() { // else it has failed before it opened the data
@@ -139,14 +140,14 @@ type checkedEtcd struct {
 }
 
 func (p checkedEtcd) Members(ctx context.Context, endpoints []string) (effects.EtcdMembers, error) {
-	p.daemon.count(callMembers, nil)
+	p.daemon.count(callMembers)
 	list, err := p.Etcd.Members(ctx, endpoints)
 	p.daemon.answers.note(theMembers, err)
 	return list, err
 }
 
 func (p checkedEtcd) Keys(ctx context.Context, endpoints []string, prefix string) ([]effects.EtcdKey, error) {
-	p.daemon.count(callKeys, nil)
+	p.daemon.count(callKeys)
 	keys, err := p.Etcd.Keys(ctx, endpoints, prefix)
 	if prefix != effects.ProbeKey {
 		p.daemon.answers.note(theLocks, err)
@@ -156,7 +157,7 @@ func (p checkedEtcd) Keys(ctx context.Context, endpoints []string, prefix string
 
 func (p checkedEtcd) Status(ctx context.Context, endpoint string) (effects.EtcdStatus, error) {
 	d := p.daemon
-	d.count(callStatus, nil)
+	d.count(callStatus)
 	status, err := p.Etcd.Status(ctx, endpoint)
 	if err == nil && strings.Contains(endpoint, "//"+d.node.Address+":") {
 		d.reached = d.world.Now
@@ -205,7 +206,7 @@ func (p checkedEtcd) MoveLeader(ctx context.Context, leader string, to uint64) e
 	d := p.daemon
 	d.check.leaderGoals(d.node)
 	defer d.world.Faults.Command(d.process, "move leader")()
-	d.count(callEdit, nil)
+	d.count(callEdit)
 	err := p.Etcd.MoveLeader(ctx, leader, to)
 	d.counts(err)
 	return err
@@ -254,7 +255,7 @@ func (p checkedEtcd) HoldLock(ctx context.Context, endpoints []string, key, owne
 func (p checkedEtcd) ReleaseLock(ctx context.Context, endpoints []string, key, owner string) error {
 	d := p.daemon
 	defer d.world.Faults.Command(d.process, "release lock")()
-	d.count(callEdit, nil)
+	d.count(callEdit)
 	err := (&Command{daemon: d, name: "release lock", lock: true}).check(func() error { return p.Etcd.ReleaseLock(ctx, endpoints, key, owner) })
 	d.counts(err)
 	return err
@@ -386,7 +387,7 @@ func (c *Checker) Answered(call awsfake.Call, err error) {
 	}
 	in, ok := call.Input.(*ec2.DescribeInstancesInput)
 	if one := ok && len(in.InstanceIds) > 0; !one && !call.Late { // the failed call for all instances before it counts
-		d.called(call.Action, err)
+		d.called(call.Region, call.Action, err)
 	}
 	if call.Action != "ChangeResourceRecordSets" && call.Action != "PutObject" {
 		return
@@ -410,14 +411,14 @@ func (c *Checker) Answered(call awsfake.Call, err error) {
 }
 
 // called counts a call to AWS and its answer.
-func (d *daemon) called(action string, err error) {
+func (d *daemon) called(region, action string, err error) {
 	if action == "GetObject" && err != nil {
 		var none *s3types.NoSuchKey
 		if errors.As(err, &none) {
 			err = nil // that there is no object is an answer
 		}
 	}
-	d.count(callsOfAWS[action], err)
+	d.countIn(max(0, slices.Index(world.Regions[:], region)), callsOfAWS[action], err)
 	if action == "ListResourceRecordSets" || action == "GetObject" {
 		d.answers.note(theClaim, err)
 	}
