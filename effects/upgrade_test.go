@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -255,6 +256,33 @@ func TestRemoveMember_WaitsForUpgrade(t *testing.T) {
 	self := states.RemoveMember{ID: 0xa1, Name: r.ids[0], Address: r.facts.Self.Address}
 	if _, err := r.prepare(self)(t.Context()); err != nil {
 		t.Errorf("its own: %v", err)
+	}
+}
+
+// afterStatus calls a function after each status request.
+type afterStatus struct {
+	Etcd
+	do func(endpoint string)
+}
+
+func (a afterStatus) Status(ctx context.Context, endpoint string) (EtcdStatus, error) {
+	defer a.do(endpoint)
+	return a.Etcd.Status(ctx, endpoint)
+}
+
+// The owner of the lock stops its server right after it has answered the health check.
+func TestRemoveMember_AsksLockOwnerLast(t *testing.T) {
+	for stops, want := range map[bool]error{false: nil, true: ErrChanged} {
+		r, _ := upgrading(t)
+		members := r.etcd.list.Members
+		r.Etcd = afterStatus{r.etcd, func(endpoint string) {
+			if stops && endpoint == members[0].ClientURL {
+				delete(r.etcd.status, endpoint)
+			}
+		}}
+		if err := r.checkRemoveVoter(t.Context(), members, &members[2], true); !errors.Is(err, want) {
+			t.Errorf("it stops: %t; error %v", stops, err)
+		}
 	}
 }
 
