@@ -122,7 +122,19 @@ func (t *turn) mayBeVoter() bool {
 // isReleased reports whether this member was removed, and the voters that it knew do not need it.
 // A list that lacks it is not enough, because a forced member's list lacks all others.
 func (t *turn) isReleased() bool {
-	return t.removed() == Yes && (t.isContinued() || !t.mayRegroup(t.recordedVoters()))
+	if t.removed() != Yes {
+		return false
+	}
+	if t.lacksRecordedVoters() && !t.selfRemoval {
+		return t.isOutvoted()
+	}
+	return t.isContinued() || !t.mayRegroup(t.recordedVoters())
+}
+
+// lacksRecordedVoters reports whether the record was lost, or not written yet. A learner records no
+// voters, and nor does a member beside external ones.
+func (t *turn) lacksRecordedVoters() bool {
+	return len(t.recordedVoters()) == 0 && t.mayBeVoter() && !slices.ContainsFunc(t.Cluster.Members, isExternal)
 }
 
 // terminationUnclear reports whether the operating system may have stopped the daemon because the
