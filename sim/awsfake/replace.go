@@ -121,3 +121,6 @@ func (c *Cloud) Rebalance(group string) bool {
 	c.remember()
 	return true
 }
+
+// IsOutgoing reports whether the group has decided to replace the instance.
+func (i *Instance) IsOutgoing() bool { return i.outgoing }

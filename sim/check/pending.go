@@ -43,6 +43,9 @@ func (c *Checker) Pending() string {
 	if c.awaitsFirstSnapshot(cluster) {
 		return "the restored cluster is not archived yet"
 	}
+	if slices.ContainsFunc(c.world.Instances(), func(in awsfake.Instance) bool { return in.IsOutgoing() }) { // its successor may have found no capacity yet
+		return "the group has yet to replace an instance"
+	}
 	if c.world.Cloud.Late() {
 		return "a late request to AWS has not taken effect yet"
 	}
