@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -23,6 +24,8 @@ type AutoAPI struct {
 
 	mu      sync.Mutex
 	above30 time.Time // when a server last reported a version above 3.0
+
+	hasV2Keys atomic.Bool // the last reported version was 3.0 or older
 }
 
 // above30MaxAge is how long a version above 3.0 is remembered. A cluster never returns to 3.0 from there, but the instance may come to join
@@ -42,15 +45,19 @@ type api struct {
 	old Etcd // the v2 client while keys may remain in the v2 store; else nil
 }
 
-// choose asks the servers in order until one reports the version. If none does, v3 gets no answer either.
+// choose asks the servers in order until one reports the version. If none does, the next request may
+// still succeed, and must not miss a lock in the v2 store.
 func (c *AutoAPI) choose(ctx context.Context, endpoints ...string) api {
 	if c.isAbove30() {
 		return api{Etcd: c.V3}
 	}
 	for _, endpoint := range endpoints {
 		version, err := c.ClusterVersion(ctx, endpoint)
+		if err != nil {
+			continue // the next may answer
+		}
+		c.hasV2Keys.Store(version.Less(v31))
 		switch {
-		case err != nil: // the next may answer
 		case version.Less(v30):
 			return api{Etcd: c.V2}
 		case version.Less(v31):
@@ -59,6 +66,9 @@ func (c *AutoAPI) choose(ctx context.Context, endpoints ...string) api {
 			c.rememberAbove30()
 			return api{Etcd: c.V3}
 		}
+	}
+	if c.hasV2Keys.Load() {
+		return api{Etcd: c.V3, old: c.V2}
 	}
 	return api{Etcd: c.V3}
 }

@@ -149,3 +149,18 @@ func TestAutoAPI_RemembersVersionAbove30(t *testing.T) {
 		}
 	}
 }
+
+func TestAutoAPI_FindsV2LockWhileVersionIsUnknown(t *testing.T) {
+	for last, want := range map[states.MinorVersion]int{{Major: 2, Minor: 3}: 1, v30: 1, v31: 0} {
+		var failure error
+		c := &AutoAPI{
+			V2: &stubEtcd{keys: []EtcdKey{{Key: UpgradeLockKey}}}, V3: &stubEtcd{},
+			ClusterVersion: func(context.Context, string) (states.MinorVersion, error) { return last, failure },
+		}
+		c.Client(t.Context(), "a")
+		failure = ErrRefused
+		if keys, err := c.Keys(t.Context(), []string{"a"}, KeyPrefix); err != nil || len(keys) != want {
+			t.Errorf("after version %s: keys %v, error %v", last, keys, err)
+		}
+	}
+}
