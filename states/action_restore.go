@@ -65,8 +65,8 @@ func (t *turn) hasLostRestoredData() bool {
 	return t.ranToken == r.Token || slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool { return r.forms(d.Cluster, t.PeerPort) })
 }
 
-// claimToRestoreAgain returns a claim that restores the lost cluster of this one, or else the data
-// with which that had begun. The new token gives it another cluster ID.
+// claimToRestoreAgain returns a claim that restores the lost cluster from its archive, or from its
+// original source if it was never archived. The new token gives the result another cluster ID.
 func (t *turn) claimToRestoreAgain() ClaimRecord {
 	old := &t.Claim.Record
 	lost, from := old.Cluster(t.PeerTLS, t.PeerPort), old.Restore

@@ -42,7 +42,7 @@ func (t *turn) removed() Fact {
 // recordedVoters returns the voters in the record beside the data.
 func (t *turn) recordedVoters() VoterSet { return ParseVoters(t.Disk.KnownVoters) }
 
-// isClaimed reports whether the claim is that of the cluster that answers.
+// isClaimed reports whether the claim belongs to the cluster of the member list.
 func (t *turn) isClaimed() bool {
 	return t.Claim.Exists == Yes && t.Claim.Record.Cluster(t.PeerTLS, t.PeerPort) == t.Cluster.ID
 }

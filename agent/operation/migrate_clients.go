@@ -15,8 +15,8 @@ type sample struct {
 	err error
 }
 
-// checkClients prints the traffic of members, and refuses if clients may use one. So many streams
-// are the daemons' own. The hint says where to move the clients.
+// checkClients prints the traffic of members, and refuses if clients may use one. own is the number
+// of streams that belong to the daemons. hint tells the operator where to move the clients.
 func (m *Migrate) checkClients(ctx context.Context, side string, members []states.Member, own int, hint string) error {
 	if len(members) == 0 {
 		return nil
