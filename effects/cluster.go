@@ -340,6 +340,9 @@ func (e *Effects) setCluster(c states.Cluster, pid int) {
 	if e.facts.IsMigrating(e.Existing) {
 		e.facts.WantedSince = e.Now() // an upgrade is due only when the migration has ended
 	}
+	if c.ID != e.facts.Cluster.ID {
+		e.facts.Upkeep.Compacted = 0 // another cluster can have lower revisions
+	}
 	e.facts.Cluster = c
 	e.rejoined(c.Members)
 	if c.Known == states.Yes {

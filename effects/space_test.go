@@ -112,3 +112,16 @@ func TestAskCluster_KnowsWhenDatabaseWasCompactedAndDefragmented(t *testing.T) {
 		t.Errorf("the database of another member was defragmented %s", l.Defragmented)
 	}
 }
+
+func TestAskCluster_ForgetsCompactedRevisionOfReplacedCluster(t *testing.T) {
+	r := clustered(t)
+	c := r.clusterNow(false)
+	r.facts.Upkeep.Compacted = 900
+	if r.setCluster(c, 0); r.facts.Upkeep.Compacted != 900 {
+		t.Error("it is forgotten in the same cluster")
+	}
+	c.ID++
+	if r.setCluster(c, 0); r.facts.Upkeep.Compacted != 0 {
+		t.Error("it holds for another cluster")
+	}
+}

@@ -11,6 +11,9 @@ func (t *turn) compact(v *verdict) {
 	if t.Cluster.Known != Yes {
 		return
 	}
+	if !a.Running { // the facts of an ended writer are of an earlier leadership, perhaps of a replaced cluster
+		a = &Archive{Configured: a.Configured, Started: t.entered}
+	}
 	archived := a.Revision - 1 // a writer that continues after the last one reads that again, to compare it
 	c := Compact{Revision: min(a.Old, archived), Why: "they are old and archived"}
 	full, used := local.Alarm == noSpace, local.Database.used()
