@@ -70,6 +70,10 @@ func (t *turn) joinWithoutData(p *Peer) verdict {
 	default:
 		t.addSelf(&v, minor)
 	}
+	// The wait can last for hours, and each round sends requests to every member of a cluster that may be in trouble.
+	if waits := len(v.commands) == 0 && !added && t.Join.Owner != t.Self.ID; waits && t.Now.Sub(t.entered) >= reportAfter {
+		v.needs.Peers, v.needs.Cluster = max(v.needs.Peers, medium), max(v.needs.Cluster, medium)
+	}
 	return v
 }
 
@@ -217,7 +221,7 @@ func (t *turn) addBlocked() string {
 		case m.Health == Yes:
 			continue
 		}
-		if in, ok := t.Group.Instance(m.Key()); m.Ours() && t.Group.Known == Yes && (!ok || in.State == InstanceTerminated) {
+		if m.Ours() && t.Group.Terminated(m.Key()) == Yes {
 			return fmt.Sprintf("waiting for the leader to remove %s: instance terminated", m.Key())
 		}
 		if m.Health == No && !m.Ours() && t.Cluster.Migration.IsOpen() && len(t.Existing) == 0 {

@@ -165,3 +165,19 @@ func TestMigration_CountsOldMembersOfClaim(t *testing.T) {
 		}
 	}
 }
+
+func TestJoin_PollsLessDuringLongWait(t *testing.T) {
+	c := newCase(t,
+		"daemon i-d of releaseetcd wants 3.7 has 3.7", "state Joining", "disk empty", "process stopped",
+		"group desired 4: i-a running, i-b running, i-c running, i-d running",
+		"peer i-a answers 7 at 3.7: i-a, i-b, i-c", "members 7 at 3.7 leader i-a: i-a, i-b, i-c unhealthy 5s")
+	if got := c.decide(t).Needs; got.Cluster != fast {
+		t.Errorf("at first: %v", got)
+	}
+	if got := c.with(t, "tick 1m", "fresh").decide(t).Needs; got.Cluster != medium || got.Peers != medium {
+		t.Errorf("after a minute: %v", got)
+	}
+	if got := c.with(t, "members 7 at 3.7 leader i-a: i-a, i-b, i-c").decide(t).Needs; got.Cluster != fast {
+		t.Errorf("when it can join: %v", got)
+	}
+}
