@@ -80,11 +80,16 @@ func (t *turn) isRestoredTooLate() bool {
 }
 
 // joinedTooLate reports whether this instance never became a voter of its cluster, and another one has the
-// claim and a quorum. A claim does not list a cluster as replaced that it took for never formed.
+// claim and a quorum. A claim does not list a cluster as replaced that it took for never formed, or whose claim
+// an operator has deleted just before this instance started from it.
 func (t *turn) joinedTooLate() bool {
 	d, c := &t.Disk, &t.Cluster
 	isOther := c.Known == Yes && c.ID != d.Cluster && t.Claim.Record.ClusterID == c.ID
-	return isOther && !d.Joined && !d.Restored && d.Name != "" && t.Claim.Record.IsAutomatic() && !t.Local().hasLeader()
+	if !isOther || d.Joined || d.Restored || d.Name == "" || t.Local().hasLeader() {
+		return false
+	}
+	mine := t.ownMember()
+	return t.Claim.Record.IsAutomatic() || mine != nil && !mine.Started()
 }
 
 // wasVoter reports whether the record, or the mark if the record was lost, shows this instance as a voter.

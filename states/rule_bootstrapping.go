@@ -86,7 +86,9 @@ func (t *turn) bootstrapRunning() verdict {
 			return move(Serving, "the cluster is serving")
 		}
 	}
-	return verdict{why: "waiting for a majority of the new members", needs: Needs{Cluster: fast, Group: slow}}
+	v := verdict{why: "waiting for a majority of the new members", needs: Needs{Cluster: fast, Group: slow}}
+	t.lookForOthers(&v)
+	return v
 }
 
 // reportFailedClaim reports a founder whose claim cannot form a cluster. After a restart it is in Running.

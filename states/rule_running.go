@@ -25,9 +25,7 @@ func (t *turn) run() verdict {
 		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast
-		if len(t.Cluster.Members) == 0 && t.Cluster.Known == No { // it may be receiving a snapshot, while the others serve
-			v.needs.Group, v.needs.Peers = restGroup, slow
-		}
+		t.lookForOthers(&v)
 		if t.Process.Exits >= failedStarts && t.Now.Sub(t.Process.Started) < reportAfter { // else no report would stand between two exits
 			v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row, and does not answer yet", t.Process.Exits))
 		}
@@ -42,4 +40,13 @@ func (t *turn) run() verdict {
 		t.planUpgrade(&v)
 	}
 	return v
+}
+
+// lookForOthers asks the peers while the only known server is silent. They may serve while it receives a
+// snapshot, or have formed the cluster of a newer claim.
+func (t *turn) lookForOthers(v *verdict) {
+	if len(t.Cluster.Members) == 0 && t.Cluster.Known == No {
+		atMost(&v.needs.Group, restGroup)
+		atMost(&v.needs.Peers, slow)
+	}
 }
