@@ -100,3 +100,12 @@ func (t *turn) reportUnreadable(v *verdict) {
 		v.advise(DataUnreadable, "the data directory cannot be read: "+cmp.Or(t.Process.Detail, t.Disk.Error), Remedy{Action: Recover})
 	}
 }
+
+// lookForOthers asks the peers while the only known server is silent. They may serve while it receives a
+// snapshot, or have formed the cluster of a newer claim.
+func (t *turn) lookForOthers(v *verdict) {
+	if len(t.Cluster.Members) == 0 && t.Cluster.Known == No {
+		atMost(&v.needs.Group, restGroup)
+		atMost(&v.needs.Peers, slow)
+	}
+}

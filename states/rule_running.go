@@ -41,12 +41,3 @@ func (t *turn) run() verdict {
 	}
 	return v
 }
-
-// lookForOthers asks the peers while the only known server is silent. They may serve while it receives a
-// snapshot, or have formed the cluster of a newer claim.
-func (t *turn) lookForOthers(v *verdict) {
-	if len(t.Cluster.Members) == 0 && t.Cluster.Known == No {
-		atMost(&v.needs.Group, restGroup)
-		atMost(&v.needs.Peers, slow)
-	}
-}
