@@ -173,7 +173,7 @@ func (t *turn) hasJoinedOther(instance string) bool {
 // that it knew may still be the cluster. Until that is settled it neither publishes nor archives.
 func (t *turn) suspectsFork() bool {
 	if t.suspects == Unknown {
-		t.suspects = Is(t.runsListed() && !t.isUnforced() && t.hasLostVoters())
+		t.suspects = Is(t.runsListed() && !t.isUnforced() && !t.continuesOldCluster() && t.hasLostVoters())
 	}
 	return t.suspects == Yes
 }
