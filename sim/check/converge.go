@@ -278,7 +278,20 @@ func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) (may, m
 	}
 	isLost := r.left > 0 && r.left < states.Quorum(r.voters)
 	may = c.world.Plan.Recover > 0 && !c.world.ClaimsExternal() && isLost && (voters == 0 || r.left == 1 && voters == 1)
+	may = may && !c.listsEmptyVoter(cluster)
 	return may, may && others == 0
+}
+
+// listsEmptyVoter reports whether a surviving voter has missed the removal of one that has lost its disk. To
+// its daemon that is a voter which is down and may have later changes, so it must leave the recovery to an operator.
+func (c *Checker) listsEmptyVoter(cluster *etcdfake.Cluster) bool {
+	isEmpty := func(m states.Member) bool {
+		n := c.world.Node(m.Key())
+		return !m.Learner && !cluster.IsVoter(m.ID) && n != nil && !n.Terminated && n.Etcd.DiskState() == states.DiskEmpty
+	}
+	return slices.ContainsFunc(c.world.Running(), func(n *world.Node) bool {
+		return voterOf(n, cluster) != nil && slices.ContainsFunc(n.Etcd.Listed(), isEmpty)
+	})
 }
 
 // awaitsRemoval reports whether an instance still has a voter that the cluster has dropped: its server

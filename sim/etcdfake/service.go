@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // Serves reports whether a client that reaches the node gets a response to a quorum read.
@@ -11,6 +12,14 @@ func (n *Node) Serves() bool { return n.responds() && n.proc.serves() == nil }
 
 // IsLeaderless reports whether the server responds to clients, and knows no leader.
 func (n *Node) IsLeaderless() bool { return n.responds() && n.proc.lead == 0 }
+
+// Listed returns the members that the running server shows to its peers.
+func (n *Node) Listed() []states.Member {
+	if n.proc == nil {
+		return nil
+	}
+	return n.proc.answer()
+}
 
 func (n *Node) responds() bool {
 	if n.proc == nil {
