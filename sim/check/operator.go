@@ -107,7 +107,7 @@ func (c *Checker) compareWithPlan(cluster *etcdfake.Cluster, r world.Restored, e
 	if isExact := p.From.Revision != 0 || e.Backup != nil; r.Revision < p.Revision || isExact && r.Revision != p.Revision {
 		return fmt.Errorf("its plan has named revision %d", p.Revision)
 	}
-	begin := cluster.Histories()[0]
+	begin := cluster.History()
 	head := ledger.Parse(begin.Keys(begin.Begin())[etcdfake.LedgerKey].Text)
 	for _, d := range c.operated.promised[e] {
 		if !c.world.Ledger.Contains(head, d.head) {
