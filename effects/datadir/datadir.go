@@ -159,6 +159,7 @@ func (d *Dir) Inspect() states.Disk {
 	kept, keptErr := readDir(filepath.Join(d.volume(), setAsideName))
 	disk.SetAside = len(kept) > 0
 	disk.Snapshot = newestSnapshot(filepath.Join(d.etcd, "member", "snap"))
+	disk.RestoredInto = d.restoredMembers() > 1
 	if disk.State == states.DiskMember {
 		disk.Member, disk.Cluster = identityOf(d.etcd)
 		disk.Swapped, disk.MarkedBy = d.swapped(rec, disk.Member), d.markedBy(rec)

@@ -135,3 +135,18 @@ func TestInspect_NoticesRestoreBeforeTheMemberIsRecorded(t *testing.T) {
 		}
 	}
 }
+
+func TestInspect_NoticesRestoreAsOneOfSeveralMembers(t *testing.T) {
+	for snapshot, want := range map[string]bool{
+		"0000000000000001-0000000000000003.snap": true,
+		"0000000000000001-0000000000000001.snap": false, // the only member, as the daemon restores it
+		"0000000000000002-0000000000000003.snap": false, // from a leader
+	} {
+		d := open(t, t.TempDir())
+		voter(t, d, oneID)
+		write(t, "", d.EtcdDir(), "member", "snap", snapshot)
+		if got := d.Inspect().RestoredInto; got != want {
+			t.Errorf("%s: %t", snapshot, got)
+		}
+	}
+}
