@@ -41,7 +41,11 @@ func (t *turn) shedClients(v *verdict) {
 // the others are silent, that is assumed: no time proves that new clients avoid this member.
 func (t *turn) strandsClients() bool {
 	s, p := &t.Service, &t.Process
-	if s.Stuck.IsZero() || p.Running != Yes || p.Stopping || !t.Disk.Joined {
+	if s.Stuck.IsZero() || p.Running != Yes || p.Stopping {
+		return false
+	}
+	// A voter can lose its leader before the daemon has recorded it.
+	if votes := t.Disk.Joined || s.Leaderless && votersIn(t.Cluster.Listed()).Has(t.Disk.Member); !votes {
 		return false
 	}
 	if !s.Leaderless { // a server that is starting has no clients
