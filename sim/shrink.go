@@ -114,14 +114,14 @@ func (s *shrinker) shrink(r result.Result) result.Result {
 	return s.best
 }
 
-// isSpent reports whether the limit of events or of time is reached.
-func (s *shrinker) isSpent() bool {
+// reachedLimit reports whether the limit of events or of time is reached.
+func (s *shrinker) reachedLimit() bool {
 	return s.events >= shrinkEvents || s.late != nil && s.best.Plan.Only != nil && s.late() // the first replay lists the faults
 }
 
 // breaks replays the plan with these faults only, and keeps it if it violates the invariant.
 func (s *shrinker) breaks(p plan.Plan, only []plan.Fault) bool {
-	if s.isSpent() {
+	if s.reachedLimit() {
 		return false
 	}
 	p.Only = append([]plan.Fault{}, only...)
@@ -161,7 +161,7 @@ func (s *shrinker) byPart() {
 		all := s.best.Plan.Only
 		size := (len(all) + parts - 1) / parts
 		smaller := false
-		for from := 0; from < len(all) && !smaller && !s.isSpent(); from += size {
+		for from := 0; from < len(all) && !smaller && !s.reachedLimit(); from += size {
 			to := min(from+size, len(all))
 			smaller = s.breaks(s.best.Plan, slices.Concat(all[:from], all[to:]))
 		}

@@ -53,9 +53,9 @@ type Disk struct {
 	Error      string // why State is DiskUnknown or DiskBroken
 	// Size and free space of the file system, in bytes; both are 0 if unknown.
 	Free, Size uint64
-	// RestoredInto is set if an operator has restored the data as one of several members. If the others
+	// RestoredWithPeers is set if an operator has restored the data as one of several members. If the others
 	// were not restored too, it has applied their log to the wrong data.
-	RestoredInto bool
+	RestoredWithPeers bool
 }
 
 // isNewlyRestored reports whether the data was restored, and its cluster was not seen to serve yet.

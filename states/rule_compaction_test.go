@@ -12,20 +12,20 @@ func newLeader(t *testing.T, used, archive string) *goldenCase {
 }
 
 func TestCompact_NewLeaderArchivesFirst(t *testing.T) {
-	for _, archive := range []string{"idle", "idle for 2h complete 1h"} {
+	for _, archive := range []string{"stopped", "stopped for 2h complete 1h"} {
 		c := newLeader(t, "99", archive)
 		if got := c.decide(t); contains[Compact](got) {
 			t.Errorf("%s: compacts before its writer has run: %v", archive, got)
 		}
 		// A writer that cannot start is started again and again.
-		if got := c.with(t, "tick 61s", "fresh", "archive idle for 1s: no client").decide(t); !contains[Compact](got) {
+		if got := c.with(t, "tick 61s", "fresh", "archive stopped for 1s: no client").decide(t); !contains[Compact](got) {
 			t.Errorf("%s: lets the database fill up: %v", archive, got)
 		}
 	}
 }
 
 func TestCompact_IgnoresRevisionsOfEndedWriter(t *testing.T) {
-	for writer, want := range map[string]bool{"running": true, "idle": false} {
+	for writer, want := range map[string]bool{"running": true, "stopped": false} {
 		for _, used := range []string{"10", "85"} {
 			if got := newLeader(t, used, writer+" for 2h complete 1s at 800 old 700").decide(t); contains[Compact](got) != want {
 				t.Errorf("writer %s, %s %% used: %v", writer, used, got)

@@ -79,7 +79,7 @@ func (t *turn) recoveryWaits() string {
 		return "no member with data is left"
 	case plan.On.ID != t.Self.ID:
 		return "waiting for the instance with the newest data to do it"
-	case !hasOthers && t.Disk.RestoredInto:
+	case !hasOthers && t.Disk.RestoredWithPeers:
 		return "the data was restored by hand, and no member is left to compare it with"
 	case hasOthers && t.Process.Minor.Known() && t.Process.Minor.Less(comparesFrom):
 		return "etcd " + t.Process.Minor.String() + " cannot compare the data of its members"

@@ -42,7 +42,7 @@ func TestRecover_NotFromUncomparedDataRestoredByHand(t *testing.T) {
 			"daemon i-a of releaseetcd wants 3.7 has 3.7", "recovers after 5m", "state Running", "disk member 3.7 joined i-a cluster=7",
 			"process running 3.7", "claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c", "members no-quorum", "local i-a leaderless",
 			"remaining members: i-a applied 90, i-b, i-c", "group desired 3: i-a running, i-b terminated, i-c terminated", "fresh")
-		c.o.Disk.RestoredInto = byHand
+		c.o.Disk.RestoredWithPeers = byHand
 		c.decide(t)
 		if got := c.with(t, "tick 5m", "fresh").decide(t); contains[UpdateClaim](got) == byHand {
 			t.Errorf("restored by hand %t: %s", byHand, got.Why)

@@ -158,8 +158,8 @@ func (d *Dir) Inspect() states.Disk {
 	disk.State, why = look(d.etcd, d.shared(), rec.Fresh)
 	kept, keptErr := readDir(filepath.Join(d.volume(), setAsideName))
 	disk.SetAside = len(kept) > 0
-	disk.Snapshot = newestSnapshot(filepath.Join(d.etcd, "member", "snap"))
-	disk.RestoredInto = d.restoredMembers() > 1
+	found := readSnapshots(d.etcd)
+	disk.Snapshot, disk.RestoredWithPeers = found.newest, found.restoredMembers > 1
 	if disk.State == states.DiskMember {
 		disk.Member, disk.Cluster = identityOf(d.etcd)
 		disk.Swapped, disk.MarkedBy = d.swapped(rec, disk.Member), d.markedBy(rec)

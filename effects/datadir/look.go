@@ -129,18 +129,31 @@ func readDir(dir string) ([]fs.DirEntry, error) {
 }
 
 // SnapshotIndex returns the raft index of the newest snapshot in etcd's data directory; 0 if there is none.
-func SnapshotIndex(etcd string) uint64 { return newestSnapshot(filepath.Join(etcd, "member", "snap")) }
+func SnapshotIndex(etcd string) uint64 { return readSnapshots(etcd).newest }
 
-// newestSnapshot returns the raft index of the newest snapshot file, TERM-INDEX.snap in hexadecimal (etcdserver/api/snap/snapshotter.go save), or 0
-// if the directory cannot be read.
-func newestSnapshot(dir string) (newest uint64) {
-	entries, _ := readDir(dir)
+// snapshots is what the names of etcd's snapshot files show. A field is 0 if there is no such file.
+type snapshots struct {
+	newest uint64 // the highest raft index
+	// restoredMembers is the index of the snapshot of term 1. Only `etcdutl snapshot restore` writes one, with
+	// an entry for each member. A server makes and sends its snapshots after an election, so in term 2 or later.
+	restoredMembers uint64
+}
+
+// readSnapshots parses the file names, TERM-INDEX.snap in hexadecimal (etcdserver/api/snap/snapshotter.go save).
+// A directory that cannot be read has none.
+func readSnapshots(etcd string) (s snapshots) {
+	entries, _ := readDir(filepath.Join(etcd, "member", "snap"))
 	for _, e := range entries {
 		name, isSnapshot := strings.CutSuffix(e.Name(), ".snap")
-		_, index, ok := strings.Cut(name, "-")
-		if n, err := strconv.ParseUint(index, 16, 64); isSnapshot && ok && err == nil {
-			newest = max(newest, n)
+		term, index, ok := strings.Cut(name, "-")
+		n, err := strconv.ParseUint(index, 16, 64)
+		if !isSnapshot || !ok || err != nil {
+			continue
+		}
+		s.newest = max(s.newest, n)
+		if term == "0000000000000001" {
+			s.restoredMembers = n
 		}
 	}
-	return newest
+	return s
 }

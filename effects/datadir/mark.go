@@ -49,21 +49,7 @@ func (d *Dir) markPath() string { return filepath.Join(d.etcd, "member", markNam
 // releases name no member. Neither does a record before its member is a voter.
 func (d *Dir) swapped(rec record, member uint64) bool {
 	if rec.Member == "" {
-		return rec.Fresh && d.restoredMembers() > 0
+		return rec.Fresh && readSnapshots(d.etcd).restoredMembers > 0
 	}
 	return member != 0 && (rec.Member != strconv.FormatUint(member, 16) || !exists(d.markPath()))
-}
-
-// restoredMembers returns for how many members `etcdutl snapshot restore` has written the data, or 0. That is the
-// index of a snapshot of raft term 1. A server makes and sends its snapshots after an election, so in term 2 or later.
-func (d *Dir) restoredMembers() uint64 {
-	entries, _ := readDir(filepath.Join(d.etcd, "member", "snap"))
-	for _, e := range entries {
-		name, isSnapshot := strings.CutSuffix(e.Name(), ".snap")
-		if index, ok := strings.CutPrefix(name, "0000000000000001-"); ok && isSnapshot {
-			members, _ := strconv.ParseUint(index, 16, 64)
-			return members
-		}
-	}
-	return 0
 }

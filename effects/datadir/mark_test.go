@@ -145,7 +145,7 @@ func TestInspect_NoticesRestoreAsOneOfSeveralMembers(t *testing.T) {
 		d := open(t, t.TempDir())
 		voter(t, d, oneID)
 		write(t, "", d.EtcdDir(), "member", "snap", snapshot)
-		if got := d.Inspect().RestoredInto; got != want {
+		if got := d.Inspect().RestoredWithPeers; got != want {
 			t.Errorf("%s: %t", snapshot, got)
 		}
 	}

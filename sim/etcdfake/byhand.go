@@ -85,7 +85,7 @@ func (w *World) RestoreByHand(instanceID string) {
 		first := &d.cluster.configs[0]
 		snapshot := uint64(len(first.members)) // etcdutl makes an entry for each member, also if the cluster was forced
 		w.wrongs++
-		return disk{state: d.state, cluster: d.cluster, member: d.member, index: first.index, snapshot: snapshot, ran: d.ran, forgot: true, wrong: w.wrongs, unmarked: true, amid: snapshot > 1}
+		return disk{state: d.state, cluster: d.cluster, member: d.member, index: first.index, snapshot: snapshot, ran: d.ran, forgot: true, wrong: w.wrongs, unmarked: true, restoredWithPeers: snapshot > 1}
 	})
 }
 

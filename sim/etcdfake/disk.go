@@ -22,7 +22,6 @@ type disk struct {
 	forgot   bool            // its member had more data before
 	plain    bool            // the database that a server of 3.0 or later has made was set aside for one of 2.3
 	unmarked bool            // `etcdutl snapshot restore` has written it: it lacks the mark of the daemon
-	amid     bool            // it has done so for one of several members
 	markedBy string          // the instance in that mark
 	zombies  []states.Member // removed members that are still in its database
 	damage   Damage          // a server cannot read it, and finds out when it starts
@@ -37,6 +36,8 @@ type disk struct {
 
 	record
 	earlier record // before its last change
+
+	restoredWithPeers bool // see [states.Disk.RestoredWithPeers]
 }
 
 type diskView struct{ *Node }
@@ -55,7 +56,7 @@ func (v diskView) Inspect() states.Disk {
 	s := states.Disk{Snapshot: d.snapshot, State: d.state, Minor: d.minor, Name: d.name, Address: d.address, Joined: d.joined, Restored: d.restored, Own: d.name != "" && d.boot == v.boot(), SetAside: len(v.aside) > 0, Encryption: d.encryption}
 	if d.state == states.DiskMember {
 		s.Cluster, s.Member, s.Swapped, s.Voters = d.cluster.id, d.member, d.swapped(), d.voters
-		s.KnownVoters, s.RestoredInto = d.known, d.amid
+		s.KnownVoters, s.RestoredWithPeers = d.known, d.restoredWithPeers
 		if !d.minor.Known() && v.proc == nil && d.damage == intact && !d.ran.MinorOf().Less(minor30) { // a server locks its database
 			s.Version = d.cluster.versionAfter(d.written())
 		}
