@@ -145,11 +145,14 @@ func (d *desk) stack() *stack {
 	return k
 }
 
+// instances omits those that are being terminated: a refresh ends while the hook still holds the last old one.
 func (d *desk) instances() (ids string) {
 	g, err := d.session.group(d.Context(), "prod")
 	d.must(err)
 	for i := 0; g != nil && i < len(g.Instances); i++ {
-		ids += *g.Instances[i].InstanceId + " "
+		if in := g.Instances[i]; !strings.HasPrefix(string(in.LifecycleState), "Terminat") {
+			ids += *in.InstanceId + " "
+		}
 	}
 	return ids
 }
