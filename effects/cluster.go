@@ -104,7 +104,7 @@ func (q *clusterQuery) run(ctx context.Context) error {
 	if err := q.readMembers(ctx, endpoints); err != nil {
 		return err
 	}
-	lockErr := q.readUpgradeLock(ctx, endpoints)
+	lockErr := q.askUpgrade(ctx, endpoints)
 	q.readVersion(ctx)
 	healthErr := q.checkMembers(ctx)
 	return errors.Join(lockErr, serverErr, healthErr)
@@ -231,6 +231,7 @@ func (q *clusterQuery) readMembers(ctx context.Context, endpoints []string) erro
 	c.By = list.By
 	c.ID = list.ClusterID
 	c.Members = list.Members
+	c.Known, c.Lost, c.Remaining = states.Yes, time.Time{}, nil
 	return nil
 }
 
@@ -269,22 +270,6 @@ func (q *clusterQuery) askRemaining(ctx context.Context) []states.Member {
 		}
 	})
 	return list
-}
-
-// listsThroughQuorum is the first minor that reads the member list through quorum. Older servers return the list that they know, however old
-// it is (3.4 api/v3rpc/member.go): only a read of keys proves a quorum there.
-var listsThroughQuorum = states.MinorVersion{Major: 3, Minor: 5}
-
-// readUpgradeLock reads the upgrade lock, and decides whether a quorum has answered.
-func (q *clusterQuery) readUpgradeLock(ctx context.Context, endpoints []string) error {
-	c := &q.cluster
-	err := q.askUpgrade(ctx, endpoints)
-	if v := c.Local.Version; err != nil && v.Known() && v.MinorOf().Less(listsThroughQuorum) {
-		c.Known, c.Lost = states.No, cmp.Or(c.Lost, q.at)
-	} else {
-		c.Known, c.Lost, c.Remaining = states.Yes, time.Time{}, nil
-	}
-	return err
 }
 
 // readVersion takes the cluster version from the local server or, if that has not reported one, from the first member that does.

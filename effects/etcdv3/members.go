@@ -2,10 +2,12 @@ package etcdv3
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -26,6 +28,7 @@ func (e *Etcd) Status(ctx context.Context, endpoint string) (effects.EtcdStatus,
 		if err != nil {
 			return err
 		}
+		s.listsThroughQuorum.Store(!version.MinorOf().Less(listsThroughQuorum))
 		applied := r.GetRaftAppliedIndex()
 		if applied == 0 { // before 3.4 there is only RaftIndex, which is the applied index
 			applied = r.GetRaftIndex()
@@ -66,10 +69,29 @@ func (e *Etcd) Data(ctx context.Context, endpoint string, revision int64) (data 
 	return data, err
 }
 
-// Members reads the member list through quorum. Servers before 3.5 cannot do that, and return the list that they know.
+// listsThroughQuorum is the first minor that reads the member list through quorum. Older servers return
+// the list that they know, however old it is (3.4 api/v3rpc/member.go).
+var listsThroughQuorum = states.MinorVersion{Major: 3, Minor: 5}
+
+// catchUp returns nil once the server has applied everything that was committed. etcd waits for that
+// before it refuses a read (etcdserver/v3_server.go Range).
+func (s *server) catchUp(ctx context.Context) error {
+	_, err := s.Get(ctx, effects.ProbeKey)
+	if errors.Is(explain(s.endpoint, err), effects.ErrUser) || errors.Is(err, rpctypes.ErrCorrupt) {
+		return nil
+	}
+	return err
+}
+
+// Members reads the member list through quorum.
 func (e *Etcd) Members(ctx context.Context, endpoints []string) (effects.EtcdMembers, error) {
 	var list effects.EtcdMembers
 	err := e.read(ctx, endpoints, func(ctx context.Context, s *server) error {
+		if !s.listsThroughQuorum.Load() {
+			if err := s.catchUp(ctx); err != nil {
+				return err
+			}
+		}
 		r, err := s.MemberList(ctx)
 		if err != nil {
 			return err

@@ -42,6 +42,8 @@ type server struct {
 	dialled  atomic.Pointer[error]    // how the last attempt at a connection ended
 	raised   atomic.Pointer[alarms]   // the last answer of a server before 3.4
 	accepts  atomic.Pointer[[][]byte] // the names of the authorities whose certificates it accepted in the last handshake
+
+	listsThroughQuorum atomic.Bool // its last status had such a version
 }
 
 func open(endpoint string, config Config) (*server, error) {

@@ -88,6 +88,19 @@ var losing = []testCase{
 			data: ok, with a revision: true`,
 	},
 	{
+		name: "before 3.5 a member list needs a quorum too", from: v30, to: v34,
+		run: func(s *script) {
+			s.form(1, 2)
+			s.members(1)
+			s.kill(2)
+			s.until("no leader", func() bool { return !s.serves(1) })
+			s.members(1)
+		},
+		want: `
+			members: 1 2
+			members: unknown`,
+	},
+	{
 		name: "a hung leader is replaced, and is a follower when it continues",
 		run: func(s *script) {
 			s.form(1, 2, 3)

@@ -30,7 +30,6 @@ func outcome(err error) string {
 // members adds the member list to the transcript. A member without a name has never started, and one without a client URL has not
 // published its attributes.
 func (s *script) members(via ...int) {
-	_ = s.catchUp(via...) // without a quorum the transcript shows what the server knows
 	list, err := s.etcd.Members(s.context(), s.urls(via...))
 	s.note("members: %s", s.describe(list.Members, err))
 }

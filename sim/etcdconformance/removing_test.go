@@ -55,13 +55,13 @@ var removing = []testCase{
 			s.down(3, 1, 2)
 			s.remove(s.id(2, 1), 2, 1)
 			s.until("no quorum", func() bool { return s.operator(1).write(1) != nil })
-			s.members(1)
+			s.ask(1)
 		},
 		want: `
 			add 4: ok
 			remove 4: ok
 			remove 2: ok
-			members: 1 3`,
+			ask 1: 1 3`,
 	},
 	{
 		name: "a learner can be removed while a voter is down", from: v34,

@@ -123,16 +123,7 @@ func (s *script) serves(n int) bool {
 // lists reports whether a quorum read through the server of a node succeeds.
 func (s *script) lists(n int) bool {
 	_, err := s.etcd.Members(s.context(), s.urls(n))
-	return err == nil && s.catchUp(n) == nil
-}
-
-// catchUp waits until a server has applied all changes. Before 3.5 its member list does not.
-func (s *script) catchUp(via ...int) error {
-	if !s.minor().Less(v35) {
-		return nil
-	}
-	_, err := s.etcd.Keys(s.context(), s.urls(via...), effects.KeyPrefix)
-	return err
+	return err == nil
 }
 
 // id returns the member ID of a node, from any of the other given nodes.

@@ -57,7 +57,7 @@ func (c *client) Members(_ context.Context, endpoints []string) (effects.EtcdMem
 	for _, e := range endpoints {
 		p, answer, err := c.reach(Members, e)
 		if err == nil {
-			err = p.lists(c.v2)
+			err = p.serves() // before 3.5 the daemon's clients read a key first
 		}
 		if err == nil {
 			err = answer

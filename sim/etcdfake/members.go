@@ -40,15 +40,6 @@ func (p *process) serves() error {
 	return nil
 }
 
-// lists reports whether the server returns its member list. Before 3.5 it is the list that the server knows, also without quorum, however old
-// (api/v3rpc/member.go); from 3.5 on clients request a linearizable one. The daemon's client for v2 reads a key first.
-func (p *process) lists(v2 bool) error {
-	if p.older(3, 5) && !p.learner() && !v2 {
-		return nil
-	}
-	return p.serves()
-}
-
 // add is EtcdServer.AddMember: first the member that serves the request checks it, then the log decides.
 func (p *process) add(url string, learner bool) (uint64, error) {
 	c, now := p.disk.cluster, p.node.world.Now()

@@ -147,7 +147,7 @@ func TestMemberList_OfLaggingServerIsOld(t *testing.T) {
 			t.Fatal(err)
 		}
 		l, err := etcd.Members(t.Context(), []string{endpoint(lags)})
-		if m == minor(3, 4) && (err != nil || len(l.Members) != 3) || m == minor(3, 5) && !errors.Is(err, Timeout) {
+		if !errors.Is(err, Timeout) {
 			t.Fatal(m, l, err)
 		}
 		if a, err := f.node("i-9").Peers().Ask(t.Context(), address(lags)); err != nil || len(a.Members) != 3 {
