@@ -11,6 +11,7 @@ type Needs struct {
 	Peers   time.Duration // the peer ports of the other instances
 	Cluster time.Duration // etcd
 	Ingress time.Duration // the security group
+	Holders time.Duration // the status ports of the claim's other members
 	Wide    bool          // of etcd: the health of every member, not only of the local one
 	Catch   bool          // of the peers: servers that end 40 ms after each start
 }
@@ -19,7 +20,7 @@ type Needs struct {
 // if no event wakes it. No rule that waits for time to pass needs to run more than once a second.
 func (n Needs) Soonest() time.Duration {
 	soonest := time.Second
-	for _, need := range [...]time.Duration{n.Group, n.Zone, n.Peers, n.Cluster, n.Ingress} {
+	for _, need := range [...]time.Duration{n.Group, n.Zone, n.Peers, n.Cluster, n.Ingress, n.Holders} {
 		if need > 0 {
 			soonest = min(soonest, need)
 		}

@@ -117,6 +117,11 @@ func (d *goldenCase) peer(rest string) error {
 	return nil
 }
 
+func (d *goldenCase) holders(instances string) error {
+	d.o.Holders = Holders{At: d.o.Now, Instances: strings.Fields(instances)}
+	return nil
+}
+
 func (d *goldenCase) polled(string) error {
 	d.o.Polled = d.o.Now
 	return nil

@@ -176,6 +176,7 @@ func describeNeeds(n Needs) string {
 	add("zone", n.Zone)
 	add("peers", n.Peers)
 	add("cluster", n.Cluster)
+	add("holders", n.Holders)
 	if n.Wide {
 		parts = append(parts, "wide")
 	}

@@ -81,6 +81,7 @@ func (r *generator) observation(now time.Time) Observation {
 		o.Claim, o.DNS = Claim{Store: o.Claim.Store}, DNS{Configured: o.DNS.Configured}
 	}
 	o.Peers, o.Polled, o.Cluster, o.Join = r.peers(), r.ago(now), r.cluster(now), r.join(now)
+	o.Holders.At = o.Polled
 	if o.Process.Running == Yes {
 		o.Cluster.Local = r.local(now)
 	}

@@ -53,10 +53,25 @@ func (t *turn) unlistSelfInClaim(v *verdict) {
 	if !listed || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.isAwaitedInVain() {
 		return
 	}
+	if t.State == Discovering && old.State == ClaimFormed {
+		atMost(&v.needs.Holders, slow)
+		if t.Now.Sub(t.Holders.At) > 2*slow || t.hasHolder() {
+			return
+		}
+	}
 	want := *old
 	want.State, want.ClusterID, want.Minor = ClaimFormed, old.Cluster(t.PeerTLS, t.PeerPort), MinorVersion{}
 	want.Members = slices.DeleteFunc(slices.Clone(old.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
+}
+
+// hasHolder reports whether a member that the group has not given up is known to have data. No restore
+// starts then, whichever instances the claim lists, and a change could only fail an operator's command.
+func (t *turn) hasHolder() bool {
+	return slices.ContainsFunc(t.Holders.Instances, func(id string) bool {
+		in, _ := t.Group.Instance(id)
+		return !in.Unhealthy
+	})
 }
 
 // hasFormedUnrecorded reports whether a peer shows that the cluster of the pending claim has had a

@@ -40,3 +40,24 @@ func TestUnlistSelfInClaim_ReadsClaimAgainWhenQuorumIsTerminated(t *testing.T) {
 		}
 	}
 }
+
+func TestUnlistSelfInClaim_WaitsBesideMemberWithData(t *testing.T) {
+	for _, c := range []struct {
+		what, other, holders, age string
+		leaves                    bool
+	}{
+		{"has data", "running", "holders i-b", "1s", false},
+		{"has data, but is given up", "running unhealthy", "holders i-b", "1s", true},
+		{"is empty or unknown", "running", "holders", "1s", true},
+		{"was queried long ago", "running", "holders", "1m", false},
+	} {
+		d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "disk empty", "process stopped", "archive stopped", "total-loss restore",
+			"group desired 3: i-a running, i-b "+c.other+", i-c running", "claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c",
+			"peer i-b refuses", "peer i-c refuses")
+		d.decide(t)
+		got := d.with(t, "tick 61s", c.holders, "tick "+c.age, "fresh").decide(t)
+		if contains[UpdateClaim](got) != c.leaves || got.Needs.Holders == 0 {
+			t.Errorf("i-b %s: commands %v, needs %+v", c.what, got.Commands, got.Needs)
+		}
+	}
+}

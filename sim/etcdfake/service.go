@@ -31,8 +31,12 @@ func (n *Node) responds() bool {
 
 // Reaches reports whether the network and the certificates let a daemon query another node's server.
 func (n *Node) Reaches(other *Node) bool {
-	cut := n.world.isCut(n.Address, other.Address, ClientPort) || n.world.isCut(other.Address, n.Address, ClientPort)
-	return !cut && other.proc != nil && n.proc != nil && understand(n.proc, other.proc)
+	return !n.IsCutFrom(other) && other.proc != nil && n.proc != nil && understand(n.proc, other.proc)
+}
+
+// IsCutFrom reports whether a partition cuts the client port between two nodes, in either direction.
+func (n *Node) IsCutFrom(other *Node) bool {
+	return n.world.isCut(n.Address, other.Address, ClientPort) || n.world.isCut(other.Address, n.Address, ClientPort)
 }
 
 // SeesDown reports whether another node refuses this one's connections, or tells it that it has no leader.

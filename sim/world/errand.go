@@ -196,7 +196,7 @@ func (e *Errand) ports() operation.Ports {
 	p := operation.Ports{
 		Name: GroupName, PeerPort: peerPort, PeerTLS: n.Etcd.Key != "",
 		Claim: &errandClaim{errand: e, store: effects.New(o)}, Regions: regions.Regions, AllRegions: true,
-		Etcd: errandEtcd{n.client(w.Time), n}, Peers: n.Etcd.Peers(), ClientURL: n.clientURL, Copies: e.copies,
+		Etcd: errandEtcd{n.client(w.Time), n}, Peers: n.Etcd.Peers(), ClientURL: n.clientURL, Copies: n.askCopies,
 		Host: errandHost{e}, Person: errandPerson{e}, Clock: besideClock{b, n.Clock.now(w)}, Parallel: oneByOne,
 	}
 	if w.Plan.Archive > 0 {

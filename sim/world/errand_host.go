@@ -81,18 +81,3 @@ func (e *Errand) openBackup(context.Context, string) (operation.Backup, error) {
 	from := Restored{Begun: e.Node.World.Now, Cluster: e.Backup.Cluster, Revision: data.Revision}
 	return operation.Backup{Name: e.Backup.String(), Data: &toStage{database: database{e.process.beside, data, from, false}}}, nil
 }
-
-// copies implements [operation.Ports.Copies].
-func (e *Errand) copies(_ context.Context, address string) ([]states.DataCopy, error) {
-	running := e.Node.World.Running()
-	i := slices.IndexFunc(running, func(n *Node) bool { return n.Address == address })
-	if i < 0 {
-		return nil, errNoDaemon
-	}
-	n := running[i]
-	isOpen := n.World.Plan.Stack && e.Node.Etcd.Reaches(n.Etcd) // other daemons serve their status on loopback
-	if n.Daemon.Agent == nil || n.Daemon.Paused || n != e.Node && !isOpen {
-		return nil, errNoDaemon
-	}
-	return n.Etcd.Copies(), nil
-}

@@ -1,0 +1,27 @@
+package effects
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// askHolders asks the daemons of the claim's other members whether they have data. On its peer port,
+// a member whose etcd does not start looks like an empty instance.
+func (e *Effects) askHolders() task {
+	holders := states.Holders{At: e.Now()}
+	peers := slices.DeleteFunc(slices.Clone(e.facts.Peers), func(p states.Peer) bool {
+		return e.PeerDisk == nil || !e.facts.Claim.Record.Has(p.InstanceID)
+	})
+	return func(ctx context.Context) (func(), error) {
+		disks := make([]states.DiskState, len(peers))
+		e.Parallel(len(peers), func(i int) { disks[i] = e.PeerDisk(ctx, peers[i].Address) })
+		for i, disk := range disks {
+			if disk == states.DiskMember || disk == states.DiskBroken {
+				holders.Instances = append(holders.Instances, peers[i].InstanceID)
+			}
+		}
+		return func() { e.facts.Holders = holders }, nil
+	}
+}

@@ -1,0 +1,41 @@
+package world
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// statusAt returns the instance at an address, if its daemon responds to this instance on the status
+// port; else nil. That needs no etcd on either. A partition cuts it together with the client port.
+func (n *Node) statusAt(address string) *Node {
+	w := n.World
+	running := w.Running()
+	i := slices.IndexFunc(running, func(other *Node) bool { return other.Address == address })
+	if i < 0 {
+		return nil
+	}
+	other := running[i]
+	isOpen := w.Plan.Stack && !n.Etcd.IsCutFrom(other.Etcd) // other daemons serve their status on loopback
+	if other.Daemon.Agent == nil || other.Daemon.Paused || other != n && !isOpen {
+		return nil
+	}
+	return other
+}
+
+// askCopies is the port Copies of the operations.
+func (n *Node) askCopies(_ context.Context, address string) ([]states.DataCopy, error) {
+	if other := n.statusAt(address); other != nil {
+		return other.Etcd.Copies(), nil
+	}
+	return nil, errNoDaemon
+}
+
+// askDisk is the port PeerDisk of the effects.
+func (n *Node) askDisk(_ context.Context, address string) states.DiskState {
+	if other := n.statusAt(address); other != nil {
+		return other.Etcd.Disk().Inspect().State
+	}
+	return states.DiskUnknown
+}
