@@ -466,7 +466,7 @@ golden: dev etcd ## regenerate the golden files and the diagram, and show what c
 
 # ARGS='M03 F07' plants these two only.
 .PHONY: planted-bugs
-planted-bugs: $(call server,3.7) ## plant known bugs, one at a time, and see that a test notices each: docs/dev/testing.md
+planted-bugs: $(call server,3.0 3.7) ## plant known bugs, one at a time, and see that a test notices each: docs/dev/testing.md
 	nice go run ./cmd/planted-bugs $(ARGS)
 
 ##### Check
