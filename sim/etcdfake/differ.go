@@ -22,11 +22,14 @@ func (w *World) Differ(instanceID string) {
 	}
 }
 
-// Heal gives every member of the cluster the right data, and ends the alarm CORRUPT.
+// Heal gives every member of the cluster the right data, and ends the alarm CORRUPT. A history that
+// was forced out of it is left to the daemons, unless they cannot compare data: before 3.3 etcd returns no hash.
 func (c *Cluster) Heal() {
 	for _, n := range c.world.nodes {
-		if n.disk.cluster == c {
-			n.disk.wrong = 0
+		d := n.disk
+		isForked := d.cluster != nil && d.cluster.origin() == c.origin()
+		if d.cluster == c || isForked && d.ran.MinorOf().Less(states.MinorVersion{Major: 3, Minor: 3}) {
+			d.wrong = 0
 		}
 	}
 	c.Disarm(CorruptAlarm)
