@@ -3,7 +3,7 @@ package states
 import "slices"
 
 // Served reports whether any member serves clients. It is Unknown if the members that this instance
-// cannot reach may be a quorum: a partition and their failure look the same from here.
+// cannot reach may serve: a partition and their failure look the same from here.
 func (o *Observation) Served() Fact {
 	s := &o.Service
 	switch {
@@ -23,12 +23,16 @@ func (o *Observation) Served() Fact {
 	return No
 }
 
-// mayServe reports whether the voters that are not known to be out of service are a quorum.
+// mayServe reports whether the voters that are not known to be out of service are a quorum. While
+// the claim cannot be read, one is enough: it may have recovered the cluster, which only the claim shows.
 func (o *Observation) mayServe(members []Member) bool {
-	return votersIn(members).IsQuorum(func(v Voter) bool {
+	mayRun := func(v Voter) bool {
 		m := &members[slices.IndexFunc(members, func(m Member) bool { return m.Key() == v.Instance })]
 		return m.Address != o.Self.Address && !o.Group.IsDown(m) && !slices.Contains(o.Service.Others, Probe{m.Address, No})
-	})
+	}
+	hidesClaim := func(f Failure) bool { return f.Code == ZoneFailing && f.At.Sub(f.Since) >= slow }
+	voters := votersIn(members)
+	return voters.IsQuorum(mayRun) || slices.ContainsFunc(o.Failures, hidesClaim) && slices.ContainsFunc(voters, mayRun)
 }
 
 // HasFormed reports whether a cluster of this name is known to have served, so that clients may wait for it.
