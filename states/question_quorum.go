@@ -23,14 +23,6 @@ func (c *Cluster) isHealthy(v Voter) bool {
 // hasQuorum reports whether the healthy voters are a quorum.
 func (c *Cluster) hasQuorum() bool { return votersIn(c.Members).IsQuorum(c.isHealthy) }
 
-// lacksHealthyQuorum reports whether so many listed voters have been unhealthy for long that the others are no quorum.
-func (t *turn) lacksHealthyQuorum() bool {
-	return t.Cluster.Known == Yes && !votersIn(t.Cluster.Members).IsQuorum(func(v Voter) bool {
-		m, _ := t.Cluster.Member(v.ID)
-		return m.Health != No || t.Now.Sub(m.Unhealthy) <= reportAfter
-	})
-}
-
 // canStop reports whether the other healthy voters are a quorum while the server of a member does
 // not run. A voter that is stopped still counts for the size of the quorum.
 func (c *Cluster) canStop(id uint64) bool {

@@ -109,12 +109,6 @@ func (t *turn) reportQuorumLoss(v *verdict) {
 	c := &t.Cluster
 	switch {
 	case c.Local.Protected: // it answers, but rejects requests without a user
-	case t.State == Joining && t.Process.Running == No && t.lacksHealthyQuorum(): // before 3.5, a server lists the members without a quorum
-		if t.mayBeCutOff() {
-			v.advise(QuorumLost, cutOffText, Remedy{Action: CheckOthers})
-		} else {
-			v.report(QuorumLost, "quorum lost: too few voters are healthy; start the other members, or run etcd-appliance recover if they are lost")
-		}
 	case c.Known != No || t.Now.Sub(c.Lost) <= reportAfter:
 	case t.State == Bootstrapping:
 		v.report(ClusterNotFormed, "the cluster has not formed: too few of the claimed instances serve, or they cannot reach each other")
