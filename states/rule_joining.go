@@ -128,9 +128,9 @@ func (t *turn) reportOtherGroup(v *verdict) {
 }
 
 // addedMemberRan reports whether a server has run for the member that was added. The disk is empty, so its votes are
-// lost.
+// lost. An awaited voter starts in the turn that learns of its addition, so both times can be equal.
 func (t *turn) addedMemberRan() bool {
-	return t.Process.Started.After(t.Join.AddedAt) && t.mayHaveVoted()
+	return !t.Process.Started.Before(t.Join.AddedAt) && t.mayHaveVoted()
 }
 
 // removeOwnEntry removes an earlier member of this instance whose data is lost. If a server started under the old ID
