@@ -240,6 +240,15 @@ func TestAskCluster_KeepsMembersWhileQuorumIsLost(t *testing.T) {
 	}
 }
 
+func TestAskCluster_ListProvesQuorumWhenLockIsUnreadable(t *testing.T) {
+	r := clustered(t)
+	r.clusterNow(true)
+	r.etcd.keysErr = errors.New("etcdserver: request timed out")
+	if got := r.clusterNow(true); got.Known != states.Yes || !got.Lost.IsZero() || !got.At.Equal(r.now) {
+		t.Errorf("%+v", got)
+	}
+}
+
 // The daemon starts when there is no quorum any more. Only its own server lists the members, one of which has another server at its address now.
 func TestAskCluster_FindsRemainingMembersWithoutQuorum(t *testing.T) {
 	r := clustered(t)

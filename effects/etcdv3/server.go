@@ -43,7 +43,7 @@ type server struct {
 	raised   atomic.Pointer[alarms]   // the last answer of a server before 3.4
 	accepts  atomic.Pointer[[][]byte] // the names of the authorities whose certificates it accepted in the last handshake
 
-	listsThroughQuorum atomic.Bool // its last status had such a version
+	listsThroughQuorum atomic.Bool // its last status showed etcd 3.5 or later
 }
 
 func open(endpoint string, config Config) (*server, error) {

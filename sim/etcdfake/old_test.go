@@ -136,7 +136,7 @@ func TestKeysBefore32(t *testing.T) {
 	}
 }
 
-func TestMemberList_OfLaggingServerIsOld(t *testing.T) {
+func TestMemberList_OfLaggingServerIsOldOnlyOnPeerPort(t *testing.T) {
 	for _, m := range []states.MinorVersion{minor(3, 4), minor(3, 5)} {
 		f := newFixture(t)
 		c := f.formAt(m, "i-1", "i-2", "i-3")

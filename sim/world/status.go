@@ -24,7 +24,7 @@ func (n *Node) statusAt(address string) *Node {
 	return other
 }
 
-// askCopies is the port Copies of the operations.
+// askCopies implements operation.Ports.Copies.
 func (n *Node) askCopies(_ context.Context, address string) ([]states.DataCopy, error) {
 	if other := n.statusAt(address); other != nil {
 		return other.Etcd.Copies(), nil
@@ -32,7 +32,7 @@ func (n *Node) askCopies(_ context.Context, address string) ([]states.DataCopy, 
 	return nil, errNoDaemon
 }
 
-// askDisk is the port PeerDisk of the effects.
+// askDisk implements effects.Options.PeerDisk.
 func (n *Node) askDisk(_ context.Context, address string) states.DiskState {
 	if other := n.statusAt(address); other != nil {
 		return other.Etcd.Disk().Inspect().State

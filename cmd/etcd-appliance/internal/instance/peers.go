@@ -9,7 +9,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// peerDisk returns the port PeerDisk of the effects, or nil if this daemon serves no status. The
+// peerDisk returns effects.Options.PeerDisk, or nil if this daemon serves no status. The
 // daemons of a group use the same status port.
 func peerDisk(statusAddress string) func(context.Context, string) states.DiskState {
 	_, port, err := net.SplitHostPort(statusAddress)
