@@ -191,11 +191,12 @@ type acknowledged struct {
 	keys map[string]int64
 }
 
-// write writes keys one after the other, until the context ends.
+// write writes keys one after the other, until the context ends. It never tries a key again: a write
+// that has timed out can still be committed, and the key would then be older than its acknowledgement.
 func (c *archivedCluster) write(ctx context.Context, writer int, acked *acknowledged) {
 	finder := c.Finder()
 	defer finder.Close()
-	for n := 0; ctx.Err() == nil; {
+	for n := 0; ctx.Err() == nil; n++ {
 		attempt, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 		key := fmt.Sprintf("key/%d/%06d", writer, n)
 		if client, err := finder.Client(attempt); err == nil && client != nil {
@@ -203,7 +204,6 @@ func (c *archivedCluster) write(ctx context.Context, writer int, acked *acknowle
 				acked.mu.Lock()
 				acked.keys[key] = put.Header.GetRevision()
 				acked.mu.Unlock()
-				n++
 			}
 		}
 		cancel()
