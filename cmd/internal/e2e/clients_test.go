@@ -327,15 +327,28 @@ func (e *event) isRefreshed() {
 func (e *event) putOnce() error {
 	ctx, cancel := context.WithTimeout(e.ctx, 5*time.Second)
 	defer cancel()
+	sent := time.Now()
 	etcd, err := clientv3.New(e.plainConfig(e.Name()))
-	if err == nil {
-		defer etcd.Close()
-		_, err = etcd.Put(ctx, "/app/once", "yes")
-	}
 	if err != nil {
-		e.t.Log(time.Now().Format(time.StampMilli), err)
+		e.t.Log(err)
+		return err
+	}
+	defer etcd.Close()
+	if _, err = etcd.Put(ctx, "/app/once", "yes"); err != nil {
+		e.t.Logf("write of %s: %v; connection %s%s", sent.Format(time.StampMilli), err, etcd.ActiveConnection().GetState(), e.commandsNear(sent))
 	}
 	return err
+}
+
+// commandsNear lists the daemons' commands within a second of a moment. A failed test prints only the last decisions.
+func (e *event) commandsNear(moment time.Time) string {
+	var lines strings.Builder
+	for _, d := range e.Decisions() {
+		if after := d.At.Sub(moment); after.Abs() < time.Second && len(d.Commands) > 0 {
+			fmt.Fprintf(&lines, "\n%+d ms %s %q", after.Milliseconds(), d.Instance, d.Commands)
+		}
+	}
+	return lines.String()
 }
 
 // losesAll measures from the moment at which Route53 shows the restored cluster.
