@@ -13,6 +13,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // explained is how many events of a failure are printed. The command that replays it prints all.
@@ -180,7 +181,7 @@ func (s *shrinker) byPart() {
 func (s *shrinker) rest() {
 	for _, simpler := range []func(*plan.Plan){
 		func(p *plan.Plan) { p.Stack = false },
-		func(p *plan.Plan) { p.Archive = 0 },
+		dropArchive,
 		func(p *plan.Plan) { p.Hook = false },
 		func(p *plan.Plan) { p.Drain = 0 },
 		func(p *plan.Plan) { p.Latency = 0 },
@@ -223,4 +224,13 @@ func lastFault(p *plan.Plan) (last plan.Span) {
 
 func samePlan(a, b *plan.Plan) bool {
 	return a.Stack == b.Stack && a.Archive == b.Archive && a.Hook == b.Hook && a.Drain == b.Drain && a.Latency == b.Latency && a.Newer == b.Newer && a.Rekey == b.Rekey && a.Long == b.Long && a.Claim == b.Claim && a.Nodes == b.Nodes && a.Chaos == b.Chaos && a.Quiet == b.Quiet
+}
+
+// dropArchive also turns the automatic restore off. Without an archive it can only fail, which would
+// replace the violation that is being shrunk.
+func dropArchive(p *plan.Plan) {
+	p.Archive = 0
+	if p.Loss == states.RestoreOnTotalLoss {
+		p.Loss = states.HaltOnTotalLoss
+	}
 }
