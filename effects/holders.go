@@ -7,12 +7,12 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// askHolders asks the daemons of the claim's other members whether they have data. On its peer port,
+// askHolders asks the daemons of the other instances whether they have data. On its peer port,
 // a member whose etcd does not start looks like an empty instance.
 func (e *Effects) askHolders() task {
 	holders := states.Holders{At: e.Now()}
 	peers := slices.DeleteFunc(slices.Clone(e.facts.Peers), func(p states.Peer) bool {
-		return e.PeerDisk == nil || !e.facts.Claim.Record.Has(p.InstanceID)
+		return e.PeerDisk == nil || !states.IsInstanceID(p.InstanceID) // the hosts of --join run no daemon
 	})
 	return func(ctx context.Context) (func(), error) {
 		disks := make([]states.DiskState, len(peers))

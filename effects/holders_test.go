@@ -9,17 +9,16 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-func TestAskHolders_ListsMembersOfClaimWithData(t *testing.T) {
+func TestAskHolders_ListsOtherInstancesWithData(t *testing.T) {
 	for disk, holds := range map[states.DiskState]bool{states.DiskMember: true, states.DiskBroken: true, states.DiskEmpty: false, states.DiskUnknown: false} {
 		r := newRig(t, func(_ *rig, o *Options) {
 			o.PeerDisk = func(context.Context, string) states.DiskState { return disk }
 		})
 		r.know()
-		r.facts.Claim.Record.Members = []states.ClaimMember{{ID: r.ids[0]}, {ID: r.ids[1]}}
 		r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
 		var want []string
 		if holds {
-			want = r.ids[1:2]
+			want = r.ids[1:]
 		}
 		if got := r.Observe().Holders; !slices.Equal(got.Instances, want) || !got.At.Equal(r.now) {
 			t.Errorf("disk %d: %+v, want %v", disk, got, want)

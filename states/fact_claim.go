@@ -198,8 +198,8 @@ func (c *Claim) IsGroupOnly() bool {
 	return c.Exists == Yes && !slices.ContainsFunc(c.Record.Members, func(m ClaimMember) bool { return !IsInstanceID(m.ID) })
 }
 
-// Holders are the other members of the claim whose daemons report that they have data, readable or
-// not. A member that is missing may have data too, because its status port may be unreachable.
+// Holders are the other instances whose daemons report that they have data, readable or
+// not. One that is missing may have data too, because its status port may be unreachable.
 type Holders struct {
 	At        time.Time // when the daemons were last queried
 	Instances []string

@@ -11,7 +11,7 @@ type Needs struct {
 	Peers   time.Duration // the peer ports of the other instances
 	Cluster time.Duration // etcd
 	Ingress time.Duration // the security group
-	Holders time.Duration // the status ports of the claim's other members
+	Holders time.Duration // the status ports of the other instances
 	Wide    bool          // of etcd: the health of every member, not only of the local one
 	Catch   bool          // of the peers: servers that end 40 ms after each start
 }

@@ -20,7 +20,7 @@ type Observation struct {
 	Polled       time.Time      // when the peers were last queried
 	LastServer   time.Time      // when a member of a formed cluster last answered, or could have, because nothing was queried for a while
 	Claim        Claim          // the durable record of the instances that form, or have formed, this cluster
-	Holders      Holders        // which other members of the claim are known to have data
+	Holders      Holders        // which other instances are known to have data
 	Disk         Disk           // the data directory of this instance
 	Aside        Aside          // the data directories that no server runs on any more
 	Process      Process        // the etcd process of this instance

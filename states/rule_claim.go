@@ -49,28 +49,44 @@ func (t *turn) listSelfInClaim(v *verdict) {
 // That closes a claim which the leader has left open.
 func (t *turn) unlistSelfInClaim(v *verdict) {
 	old := &t.Claim.Record
-	listed := t.Claim.Exists == Yes && (old.State == ClaimFormed || t.blocksFounding() || t.hasFormedUnrecorded()) && old.Has(t.Self.ID) && len(old.Members) > 1
+	listed := t.Claim.Exists == Yes && (old.State == ClaimFormed || t.blocksFounding() || t.hasFormedUnrecorded()) && old.Has(t.Self.ID)
 	if !listed || t.Disk.State != DiskEmpty || t.Process.Running != No || !t.isAwaitedInVain() {
+		return
+	}
+	want := *old
+	if want.Members = t.claimWithoutSelf(); len(want.Members) == 0 {
 		return
 	}
 	if t.State == Discovering && old.State == ClaimFormed {
 		atMost(&v.needs.Holders, slow)
-		if t.Now.Sub(t.Holders.At) > 2*slow || t.hasHolder() {
+		if t.Now.Sub(t.Holders.At) > 2*slow || t.hasHolder(&want) {
 			return
 		}
 	}
-	want := *old
 	want.State, want.ClusterID, want.Minor = ClaimFormed, old.Cluster(t.PeerTLS, t.PeerPort), MinorVersion{}
-	want.Members = slices.DeleteFunc(slices.Clone(old.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
+}
+
+// claimWithoutSelf returns the members that the claim lists once this instance has left it. The last
+// member names the older instance to which it leaves the restore, because each would wait for the other.
+func (t *turn) claimWithoutSelf() []ClaimMember {
+	r := &t.Claim.Record
+	others := slices.DeleteFunc(slices.Clone(r.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
+	if len(others) > 0 || t.State != Discovering || !t.totalLoss() {
+		return others
+	}
+	if older, _ := t.Group.Instance(t.olderInstance()); older.InGroup && older.Address != "" {
+		return []ClaimMember{{older.ID, older.Address}}
+	}
+	return nil
 }
 
 // hasHolder reports whether a member that the group has not given up is known to have data. No restore
 // starts then, whichever instances the claim lists, and a change could only fail an operator's command.
-func (t *turn) hasHolder() bool {
+func (t *turn) hasHolder(claim *ClaimRecord) bool {
 	return slices.ContainsFunc(t.Holders.Instances, func(id string) bool {
 		in, _ := t.Group.Instance(id)
-		return !in.Unhealthy
+		return claim.Has(id) && !in.Unhealthy
 	})
 }
 

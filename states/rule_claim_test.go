@@ -48,6 +48,7 @@ func TestUnlistSelfInClaim_WaitsBesideMemberWithData(t *testing.T) {
 	}{
 		{"has data", "running", "holders i-b", "1s", false},
 		{"has data, but is given up", "running unhealthy", "holders i-b", "1s", true},
+		{"is empty, and an instance outside the claim has data", "running", "holders i-d", "1s", true},
 		{"is empty or unknown", "running", "holders", "1s", true},
 		{"was queried long ago", "running", "holders", "1m", false},
 	} {
@@ -58,6 +59,30 @@ func TestUnlistSelfInClaim_WaitsBesideMemberWithData(t *testing.T) {
 		got := d.with(t, "tick 61s", c.holders, "tick "+c.age, "fresh").decide(t)
 		if contains[UpdateClaim](got) != c.leaves || got.Needs.Holders == 0 {
 			t.Errorf("i-b %s: commands %v, needs %+v", c.what, got.Commands, got.Needs)
+		}
+	}
+}
+
+func TestUnlistSelfInClaim_LastMemberNamesOlderInstance(t *testing.T) {
+	for _, c := range []struct{ what, other, holders, want string }{
+		{"is older", "running older", "holders", "i-b"},
+		{"is older, and has data", "running older", "holders i-b", ""},
+		{"is older, but given up", "running older unhealthy", "holders", ""},
+		{"is as old", "running", "holders", ""},
+	} {
+		d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "disk empty", "process stopped", "archive stopped", "total-loss restore",
+			"group desired 2: i-a running, i-b "+c.other, "claim formed 7 releaseetcd-i-a-1: i-a", "peer i-b refuses")
+		d.decide(t)
+		named := ""
+		for _, command := range d.with(t, "tick 61s", c.holders, "fresh").decide(t).Commands {
+			if update, is := command.(UpdateClaim); is && update.New.State == ClaimFormed {
+				for _, m := range update.New.Members {
+					named += m.ID
+				}
+			}
+		}
+		if named != c.want {
+			t.Errorf("i-b %s: the claim names %q, want %q", c.what, named, c.want)
 		}
 	}
 }
