@@ -83,7 +83,8 @@ func (b *bug) noticedBy() (string, error) {
 		return "", err
 	}
 	args := strings.Fields(strings.Replace(b.test, "simulator", simulator, 1))
-	test := exec.Command("go", append([]string{"test", "-vet=off", "-failfast"}, args...)...)
+	// A hidden bug plays all seeds, which can take a busy machine longer than Go's default of 10 minutes.
+	test := exec.Command("go", append([]string{"test", "-vet=off", "-failfast", "-timeout=1h"}, args...)...)
 	test.Env = append([]string{"SEEDS=100"}, os.Environ()...) // a SEEDS of the user counts
 	// In the environment, the overlay also applies to a program that the test builds.
 	absolute, err := filepath.Abs(overlay)
