@@ -181,10 +181,10 @@ func (t *turn) mustSetAside() bool {
 
 // mayHaveOwnWrites reports whether the archive should get a copy of the data, because nothing shows that
 // the cluster has its writes. The member list of a last voter looks the same as a forced one, so a
-// removal that this daemon has requested is no such sign.
+// removal that this daemon has requested is no such sign. A damaged log does not show whether it was forced.
 func (t *turn) mayHaveOwnWrites() bool {
 	isDropped := t.mayBeVoter() && t.removed() == Yes && !t.selfRemoval
-	isDoubtful := (isDropped || t.isUnreadable()) && !t.isContinued()
+	isDoubtful := isDropped && !t.isContinued() || t.isUnreadable()
 	hasData := t.Disk.State == DiskMember || t.Disk.State == DiskBroken && t.mayBeVoter() // without a log, the database still has writes
 	return t.Archive.Configured && hasData && !t.hasLeft() && (t.origin() != continues || isDoubtful)
 }
