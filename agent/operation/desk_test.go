@@ -47,6 +47,7 @@ type desk struct {
 	hashes    map[string]uint32
 	copies    map[string][]states.DataCopy
 	listed    []states.Member // by the server of this instance
+	refusing  string          // an address at which nothing listens
 	disk      states.Disk
 	daemon    Daemon
 	live      archive.Etcd
@@ -176,6 +177,9 @@ func (d *desk) Data(_ context.Context, address string, _ int64) (effects.EtcdDat
 }
 
 func (d *desk) Ask(ctx context.Context, address string) (effects.PeerAnswer, error) {
+	if address == d.refusing {
+		return effects.PeerAnswer{}, effects.ErrRefused
+	}
 	s, err := d.Status(ctx, address)
 	if err != nil {
 		return effects.PeerAnswer{}, err

@@ -81,6 +81,7 @@ type restoration struct {
 	// What is replaced.
 	old     uint64
 	members []states.ClaimMember
+	silent  []string // the addresses of external members that may still serve it
 
 	isOldUnarchived bool // so the source is an earlier cluster
 }
@@ -103,7 +104,8 @@ func (r *restoration) observe(ctx context.Context) (err error) {
 	if r.old, r.members = r.current(found), r.claim.Members; r.old != r.claimed() {
 		r.members = r.daemon.Members
 	}
-	return nil
+	r.silent, err = r.askExternal(ctx)
+	return err
 }
 
 // isRestoring reports whether the claim shows an operator's restore in progress.
@@ -138,6 +140,9 @@ func (r *restoration) resumes() bool {
 
 // recheck returns an error if a confirmed plan is out of date.
 func (r *restoration) recheck(ctx context.Context, p *Plan) error {
+	if _, err := r.askExternal(ctx); err != nil {
+		return err
+	}
 	if err := r.recheckSource(ctx); err != nil {
 		return err
 	}

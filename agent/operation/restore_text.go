@@ -40,5 +40,12 @@ The old data is set aside in kept/ of each data directory.
 you approve the data. Clients that reach %[2]s can use it before that: stop
 those that must not.
 `, lost, p.On.ID)
+	if len(r.silent) > 0 {
+		p.NeedsPerson = true
+		fmt.Fprintf(&text, `
+WARNING: these external members do not respond: %s.
+Continue only if etcd is disabled on them. Otherwise they keep serving the old data.
+`, strings.Join(r.silent, ", "))
+	}
 	p.Text = text.String()
 }
