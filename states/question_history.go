@@ -182,7 +182,7 @@ func (t *turn) suspectsFork() bool {
 // Only a start can force it, so whatever it has lost since was removed by a quorum. Forcing the
 // only voter changes nothing.
 func (t *turn) isUnforced() bool {
-	if !t.unforced.IsZero() && t.unforced.Equal(t.Process.Started) {
+	if t.wasShownUnforced() {
 		return true
 	}
 	recorded := t.recordedVoters()
@@ -191,6 +191,11 @@ func (t *turn) isUnforced() bool {
 	// No voters are recorded beside old members, which forcing would have removed.
 	continues := t.Cluster.continuesVoters(recorded) || t.Cluster.Migration.IsOpen() && slices.ContainsFunc(t.Cluster.Members, isExternal)
 	return alone || own && t.runsListed() && t.Cluster.At.After(t.Process.Started) && continues
+}
+
+// wasShownUnforced reports whether [turn.isUnforced] has held for this server in an earlier turn.
+func (t *turn) wasShownUnforced() bool {
+	return !t.unforced.IsZero() && t.unforced.Equal(t.Process.Started)
 }
 
 // runsListed reports whether this instance's server runs, and the member list has it.

@@ -12,7 +12,7 @@ func (t *turn) keepArchive(v *verdict) {
 	a := &t.Archive
 	switch leads := (t.State == LeadingHousekeeping || t.leadsWhileLeaving(v)) && !t.suspectsFork(); {
 	case leads && !a.Running && t.awaitsHistory():
-	case leads && a.Configured && !a.Running && t.hasOwnList(): // else it may have been started with --force-new-cluster
+	case leads && a.Configured && !a.Running && t.knowsOwnHistory():
 		v.commands = append(v.commands, StartArchive{})
 		if a.Error != "" {
 			v.report(ArchiveBehind, "the cluster is not archived: "+a.Error)
@@ -25,6 +25,12 @@ func (t *turn) keepArchive(v *verdict) {
 	case a.Running && (t.State != Leaving || t.followsWhileLeaving(v)):
 		v.commands = append(v.commands, StopArchive{})
 	}
+}
+
+// knowsOwnHistory reports whether the member list has shown that this server was not started with
+// --force-new-cluster. That still holds while it does not respond, so that the writer reports the delay.
+func (t *turn) knowsOwnHistory() bool {
+	return t.hasOwnList() || t.wasShownUnforced() && t.Cluster.ID == t.Disk.Cluster
 }
 
 // awaitsHistory reports whether a restored cluster is about to add itself to its history. Without that
