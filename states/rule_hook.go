@@ -55,11 +55,12 @@ func (t *turn) isDispensable() bool {
 func (t *turn) reachesNoMember() bool {
 	r, silent := &t.Claim.Record, 0
 	for i := range t.Peers {
-		switch p := &t.Peers[i]; {
+		p := &t.Peers[i]
+		switch in, _ := t.Group.Instance(p.InstanceID); {
 		case !r.Has(p.InstanceID):
 		case p.Answers != Unknown:
 			return false
-		default:
+		case !in.Unhealthy: // else it is silent for the next instance too
 			silent++
 		}
 	}
