@@ -54,7 +54,7 @@ func (t *turn) unlistSelfInClaim(v *verdict) {
 		return
 	}
 	want := *old
-	if want.Members = t.claimWithoutSelf(); len(want.Members) == 0 {
+	if want.Members = t.membersWithoutSelf(); len(want.Members) == 0 {
 		return
 	}
 	if t.State == Discovering && old.State == ClaimFormed {
@@ -67,9 +67,9 @@ func (t *turn) unlistSelfInClaim(v *verdict) {
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
 }
 
-// claimWithoutSelf returns the members that the claim lists once this instance has left it. The last
+// membersWithoutSelf returns the members that the claim lists once this instance has left it. The last
 // member names the older instance to which it leaves the restore, because each would wait for the other.
-func (t *turn) claimWithoutSelf() []ClaimMember {
+func (t *turn) membersWithoutSelf() []ClaimMember {
 	r := &t.Claim.Record
 	others := slices.DeleteFunc(slices.Clone(r.Members), func(m ClaimMember) bool { return m.ID == t.Self.ID })
 	if len(others) > 0 || t.State != Discovering || !t.totalLoss() {

@@ -191,7 +191,7 @@ type acknowledged struct {
 	keys map[string]int64
 }
 
-// write writes keys one after the other, until the context ends. It never tries a key again: a write
+// write writes keys one at a time, until the context ends. It never tries a key again: a write
 // that has timed out can still be committed, and the key would then be older than its acknowledgement.
 func (c *archivedCluster) write(ctx context.Context, writer int, acked *acknowledged) {
 	finder := c.Finder()
