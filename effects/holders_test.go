@@ -25,3 +25,15 @@ func TestAskHolders_ListsOtherInstancesWithData(t *testing.T) {
 		}
 	}
 }
+
+func TestAskHolders_SkipsExternalHosts(t *testing.T) {
+	r := newRig(t, func(_ *rig, o *Options) {
+		o.Existing = []string{"192.0.2.1"}
+		o.PeerDisk = func(context.Context, string) states.DiskState { return states.DiskMember }
+	})
+	r.know()
+	r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
+	if got := r.Observe(); len(got.Peers) != len(r.ids) || !slices.Equal(got.Holders.Instances, r.ids[1:]) {
+		t.Errorf("peers %+v, holders %v", got.Peers, got.Holders.Instances)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // happened reports whether such a fault has happened.
@@ -98,5 +99,13 @@ func TestRegressionPlans(t *testing.T) {
 				t.Errorf("excused: %s", r.Excused)
 			}
 		})
+	}
+}
+
+func TestDropArchive_LeavesNoRestore(t *testing.T) {
+	p := plan.Plan{}
+	p.UseDefaultStack()
+	if dropArchive(&p); p.Archive != 0 || p.Loss != states.HaltOnTotalLoss {
+		t.Errorf("archive %v, after a total loss %v", p.Archive, p.Loss)
 	}
 }
