@@ -7,7 +7,7 @@ import (
 
 // readClaim lets the members of a replaced cluster learn that from the claim. Its leader reads the
 // claim at all times, and stops first. The others read it while they have no leader, or their server
-// keeps ending, or their data waits for a quorum.
+// keeps ending or stays down, or their data waits for a quorum.
 func (t *turn) readClaim(v *verdict) {
 	isStuck := t.Disk.State == DiskBroken || slices.Contains([]origin{ofAnother, swapped, forced}, t.origin()) // no server is started, so none ends
 	switch {
@@ -16,12 +16,18 @@ func (t *turn) readClaim(v *verdict) {
 		atMost(&v.needs.Zone, slow)
 	case t.State == Joining && t.isAwaitedInVain(): // a leader may have listed this instance since: see unlistSelfInClaim
 		atMost(&v.needs.Zone, slow)
-	case t.Process.Running != Yes && t.Process.Exits < failedStarts:
+	case t.Process.Running != Yes && t.Process.Exits < failedStarts && !t.staysDown():
 	case t.State == LeadingHousekeeping && t.Archive.Configured: // only an archived cluster can be replaced while it has a leader
 		atMost(&v.needs.Zone, restZone/2)
 	case t.Local().Leader == 0:
 		atMost(&v.needs.Zone, slow)
 	}
+}
+
+// staysDown reports whether a member's server was not restarted. A start that fails before a process
+// exists, as on a full disk, counts as no exit.
+func (t *turn) staysDown() bool {
+	return t.Disk.State == DiskMember && t.Now.Sub(later(t.entered, t.Process.Exited)) > slow
 }
 
 // listSelfInClaim adds a voter without a leader to a claim that has lost all its members. A leader
