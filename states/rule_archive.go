@@ -30,7 +30,8 @@ func (t *turn) keepArchive(v *verdict) {
 // knowsOwnHistory reports whether the member list has shown that this server was not started with
 // --force-new-cluster. That still holds while it does not respond, so that the writer reports the delay.
 func (t *turn) knowsOwnHistory() bool {
-	return t.hasOwnList() || t.wasShownUnforced() && t.Cluster.ID == t.Disk.Cluster
+	isOverdue := t.Now.Sub(t.entered) > slow // a new leader is about to read the list, and the claim
+	return t.hasOwnList() || isOverdue && t.wasShownUnforced() && t.Cluster.ID == t.Disk.Cluster
 }
 
 // awaitsHistory reports whether a restored cluster is about to add itself to its history. Without that
