@@ -418,8 +418,18 @@ func (q *Quiet) watchLoss() {
 	}
 	q.lost = cluster
 	q.remember()
-	q.world.Run(q.world.Now + lossWatch)
+	for end := q.world.Now + lossWatch; q.world.Now < end && q.world.Result.Violation == nil && !q.check.mustRecover(cluster); {
+		q.world.Run(q.world.Now + time.Second)
+	}
 	q.ask(func(k *Check) func(*Quiet) error { return k.End })
+}
+
+// mustRecover reports whether L1 demands the automatic recovery of a cluster. That can begin after
+// the last fault, when the hook releases a member that was being terminated.
+func (c *Checker) mustRecover(cluster *etcdfake.Cluster) bool {
+	_, must := c.recoversByItself(cluster, c.remainsOf(cluster))
+	e, _ := c.beyondRecovery()
+	return must && e == nil
 }
 
 // leavesLossAlone is L7.
