@@ -11,7 +11,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/archiver"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -59,10 +58,7 @@ func (r *recovery) observe(ctx context.Context) (s *remains, err error) {
 		return nil, r.explainSilence(s.members)
 	}
 	if r.Archive != nil {
-		var last *archive.Plan
-		if last, s.archiveError = archiver.LastPlan(ctx, r.Archive, r.old); last != nil {
-			s.archived, s.lacks = last.Revision, last.Missing()
-		}
+		s.archived, s.lacks, s.archiveError = archiver.Reach(ctx, r.Archive, r.old)
 	}
 	if s.archiveError != nil && s.On.ID != r.here { // the daemon would wait for S3, after the members have stopped
 		return nil, &Refusal{Err: s.archiveError, Hint: "the archive may be ahead of the members: restore access to it, or run the command on " + s.On.ID}

@@ -130,21 +130,39 @@ func LastArchived(ctx context.Context, store archive.Store, cluster uint64) (int
 
 // LastPlan returns the plan of [LastArchived]; nil if there is none.
 func LastPlan(ctx context.Context, store archive.Store, cluster uint64) (*archive.Plan, error) {
-	return lastPlan(ctx, store, cluster, func(*archive.Plan) error { return nil })
+	return usablePlan(rebuildLast(ctx, store, cluster, readNothing))
+}
+
+// Reach is [LastArchived], and also returns what that revision is known to lack, as sentences.
+func Reach(ctx context.Context, store archive.Store, cluster uint64) (revision int64, missing []string, err error) {
+	last, cause := rebuildLast(ctx, store, cluster, readNothing)
+	switch last, err = usablePlan(last, cause); {
+	case last != nil:
+		return last.Revision, last.Missing(), nil
+	case errors.Is(cause, archive.ErrDamaged):
+		missing = []string{"the archive cannot be restored, and may have had later changes: " + cause.Error()}
+	}
+	return 0, missing, err
 }
 
 // LastIntactPlan is [LastPlan], but reads every object of the plan: a header does not show damage after it.
 func LastIntactPlan(ctx context.Context, store archive.Store, cluster uint64) (*archive.Plan, error) {
-	return lastPlan(ctx, store, cluster, func(p *archive.Plan) error {
+	return usablePlan(rebuildLast(ctx, store, cluster, func(p *archive.Plan) error {
 		if err := p.Fetch(ctx, io.Discard); err != nil {
 			return err
 		}
 		return archive.ReadEvents(ctx, store, p.Events, p.Base.Revision, p.Revision, func(archive.Revision) error { return nil })
-	})
+	}))
 }
 
-func lastPlan(ctx context.Context, store archive.Store, cluster uint64, read func(*archive.Plan) error) (*archive.Plan, error) {
-	plan, err := archive.Rebuild(ctx, store, archive.Target{Cluster: archive.ClusterID(cluster)}, read)
+func readNothing(*archive.Plan) error { return nil }
+
+func rebuildLast(ctx context.Context, store archive.Store, cluster uint64, read func(*archive.Plan) error) (*archive.Plan, error) {
+	return archive.Rebuild(ctx, store, archive.Target{Cluster: archive.ClusterID(cluster)}, read)
+}
+
+// usablePlan returns the last good point of a damaged archive, and nil if nothing can be restored.
+func usablePlan(plan *archive.Plan, err error) (*archive.Plan, error) {
 	switch {
 	case err == nil:
 		return plan, nil
