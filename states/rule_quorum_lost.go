@@ -127,11 +127,12 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 	// The record can be lost. But a member that is starting on restored data must not ask for another recovery.
 	restoring := t.Claim.Record.State == ClaimPending && t.Claim.Record.Restore.Cluster != 0
 	votes := t.Disk.Joined || !restoring && !t.claimFailed() && votersIn(t.Cluster.Remaining).Has(t.Disk.Member)
+	isOutdated := t.State == Discovering && t.Now.Sub(t.Cluster.At) > reportAfter // it last asked the members while it was joining
 	switch newest := PlanRecovery(t.remnants(), "").On; {
 	case restoring && t.Claim.Record.Restore.Review && !t.inPendingClaim() && len(t.runningClusters()) > 0:
 		on := t.Claim.Record.Members[0].ID
 		return "the restored data on " + on + " is not approved yet: run etcd-appliance restore --cluster there", Remedy{Approve, on}
-	case newest.IsRanked():
+	case newest.IsRanked() && !isOutdated:
 		who, remedy.Instance = newest.ID+" has the newest data", newest.ID
 	case t.Disk.State != DiskMember || !votes:
 		return "quorum lost: no member answers", Remedy{Action: CheckOthers}
