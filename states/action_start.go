@@ -23,6 +23,8 @@ func (t *turn) restart() verdict {
 		v.why = "waiting for the instance ID and address from the metadata service"
 	case t.origin() != continues:
 		v.why = t.origin().describe(t)
+	case t.Disk.Replaced && t.claimIsUnread():
+		v.why, v.needs.Group, v.needs.Zone = "etcd was stopped because its cluster was replaced: waiting for the bootstrap claim to be read", slow, slow
 	case !t.startDue():
 		v.why = "etcd keeps ending: waiting before the next start"
 		v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row: %s", t.Process.Exits, t.Process.Detail))

@@ -56,6 +56,8 @@ type Disk struct {
 	// RestoredWithPeers is set if an operator has restored the data as one of several members. If the others
 	// were not restored too, it has applied their log to the wrong data.
 	RestoredWithPeers bool
+	// Replaced is set if the claim named the cluster as replaced when its server was last stopped.
+	Replaced bool
 }
 
 // isNewlyRestored reports whether the data was restored, and its cluster was not seen to serve yet.

@@ -146,7 +146,7 @@ func (d *Dir) Inspect() states.Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	rec, recErr := d.readRecord()
-	disk := states.Disk{Minor: rec.minor(), Name: rec.Name, Address: rec.Address, Joined: rec.Joined, Restored: rec.Restored, Own: d.host.wrote(rec), Encryption: d.encryption()}
+	disk := states.Disk{Minor: rec.minor(), Name: rec.Name, Address: rec.Address, Joined: rec.Joined, Restored: rec.Restored, Replaced: rec.Replaced, Own: d.host.wrote(rec), Encryption: d.encryption()}
 	if rec.Restored {
 		disk.Token = rec.Token
 	}
@@ -208,7 +208,7 @@ func (d *Dir) RecordStart(start states.StartEtcd) error {
 		return err
 	}
 	rec := old
-	rec.Fresh = start.State != states.ClusterRestart
+	rec.Fresh, rec.Replaced = start.State != states.ClusterRestart, false
 	if rec.Fresh {
 		if err := d.clearLeftover(); err != nil {
 			return err
@@ -264,6 +264,18 @@ func (d *Dir) RecordJoined(voters string) error {
 	if rec.Member, err = d.mark(rec.Name); err != nil || rec == old {
 		return err
 	}
+	return d.writeRecord(rec)
+}
+
+// RecordReplaced sets [states.Disk.Replaced] until the next start.
+func (d *Dir) RecordReplaced() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	rec, err := d.readRecord()
+	if err != nil && !errors.Is(err, errDamaged) {
+		return err
+	}
+	rec.Replaced = true
 	return d.writeRecord(rec)
 }
 

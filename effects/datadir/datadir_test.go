@@ -141,6 +141,24 @@ func TestInspect_UnreadableIsUnknown(t *testing.T) {
 	wantState(t, d, states.DiskUnknown)
 }
 
+func TestRecordReplaced_LastsUntilNextStart(t *testing.T) {
+	root := t.TempDir()
+	d := open(t, root)
+	must(t, d.RecordStart(joining))
+	write(t, "x", d.EtcdDir(), "member", "wal", walName)
+	must(t, d.RecordJoined("i-a i-b i-c"))
+	want := d.Inspect()
+	must(t, d.RecordReplaced())
+
+	d, want.Replaced = open(t, root), true
+	if got := d.Inspect(); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if must(t, d.RecordStart(restart)); d.Inspect().Replaced {
+		t.Error("a start has not ended it")
+	}
+}
+
 func TestRecord_SurvivesDaemon(t *testing.T) {
 	root := t.TempDir()
 	d := open(t, root)

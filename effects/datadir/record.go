@@ -28,6 +28,8 @@ type record struct {
 	Joined  bool   `json:"joined"`
 	// Restored says that the data was restored for a new cluster, and was not yet seen as that of a voter.
 	Restored bool `json:"restored,omitempty"`
+	// Replaced says that the claim named the cluster as replaced when its server was last stopped.
+	Replaced bool `json:"replaced,omitempty"`
 	// Member is the ID of the member on this disk, and Voters are the instances of its cluster's voters, once it is one.
 	Member string `json:"member,omitempty"`
 	Voters string `json:"voters,omitempty"` // with spaces between them

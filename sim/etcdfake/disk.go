@@ -53,7 +53,7 @@ func (v diskView) Inspect() states.Disk {
 	if v.proc != nil && v.proc.disk == d && d.cluster != nil {
 		v.proc.snapshots()
 	}
-	s := states.Disk{Snapshot: d.snapshot, State: d.state, Minor: d.minor, Name: d.name, Address: d.address, Joined: d.joined, Restored: d.restored, Own: d.name != "" && d.boot == v.boot(), SetAside: len(v.aside) > 0, Encryption: d.encryption}
+	s := states.Disk{Snapshot: d.snapshot, State: d.state, Minor: d.minor, Name: d.name, Address: d.address, Joined: d.joined, Restored: d.restored, Replaced: d.replaced, Own: d.name != "" && d.boot == v.boot(), SetAside: len(v.aside) > 0, Encryption: d.encryption}
 	if d.state == states.DiskMember {
 		s.Cluster, s.Member, s.Swapped, s.Voters = d.cluster.id, d.member, d.swapped(), d.voters
 		s.KnownVoters, s.RestoredWithPeers = d.known, d.restoredWithPeers
@@ -140,7 +140,7 @@ func (v diskView) RecordStart(start states.StartEtcd) error {
 	d.plain = d.plain || start.Minor.Less(minor30) && !d.minor.Less(minor30) // effects/datadir setDatabaseAside
 	d.earlier = d.record
 	d.encryption, d.keyed = start.Encryption, v.Key != ""
-	d.boot = v.boot()
+	d.boot, d.replaced = v.boot(), false
 	d.minor, d.name, d.address = start.Minor, start.Name, start.Address
 	if d.fresh = d.state == states.DiskEmpty; d.fresh {
 		d.joined, d.restored, d.recorded, d.voters, d.known = false, false, 0, "", ""
@@ -156,6 +156,15 @@ func (v diskView) RecordJoined(voters string) error {
 		d.voters, d.known, d.fresh = states.ParseVoters(voters).Instances(), voters, false
 	}
 	return v.DiskError
+}
+
+// RecordReplaced implements [effects.Options.RecordReplaced].
+func (n *Node) RecordReplaced() error {
+	if d := n.disk; n.DiskError == nil {
+		d.earlier = d.record
+		d.replaced = true
+	}
+	return n.DiskError
 }
 
 // swapped reports whether somebody has replaced the data under its record.

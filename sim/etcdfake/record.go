@@ -10,6 +10,7 @@ type record struct {
 	fresh         bool   // the last start was on an empty directory, and the member is not yet a voter
 	restored      bool   // for a new cluster, until it is a voter
 	token         string // of that cluster
+	replaced      bool   // see [states.Disk.Replaced]
 	recorded      uint64 // member ID; 0 until it is a voter
 	voters        string // the instances that are voters, with spaces between them
 	known         string // the same with their member IDs
