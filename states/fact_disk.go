@@ -58,6 +58,9 @@ type Disk struct {
 	RestoredWithPeers bool
 	// Replaced is set if the claim named the cluster as replaced when its server was last stopped.
 	Replaced bool
+	// LogDamaged is set if damage may hide that the data was forced. It is only known while no server
+	// runs on a terminating instance.
+	LogDamaged bool
 }
 
 // isNewlyRestored reports whether the data was restored, and its cluster was not seen to serve yet.

@@ -184,7 +184,7 @@ func (t *turn) mustSetAside() bool {
 // removal that this daemon has requested is no such sign. A damaged log does not show whether it was forced.
 func (t *turn) mayHaveOwnWrites() bool {
 	isDropped := t.mayBeVoter() && t.removed() == Yes && !t.selfRemoval
-	isDoubtful := isDropped && !t.isContinued() || t.isUnreadable()
+	isDoubtful := isDropped && (!t.isContinued() || t.Disk.LogDamaged) || t.isUnreadable()
 	hasData := t.Disk.State == DiskMember || t.Disk.State == DiskBroken && t.mayBeVoter() // without a log, the database still has writes
 	return t.Archive.Configured && hasData && !t.hasLeft() && (t.origin() != continues || isDoubtful)
 }

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"errors"
 	"math"
 	"os"
 	"slices"
@@ -14,6 +15,7 @@ type dropped struct {
 	file     string
 	modified time.Time
 	members  []uint64
+	damaged  bool
 }
 
 // IsForced reports whether --force-new-cluster has dropped a voter of the record. It reads the last
@@ -23,21 +25,32 @@ func (d *Dir) IsForced() bool {
 	defer d.mu.Unlock()
 	rec, _ := d.readRecord() // without one no voter is known
 	voters := states.ParseVoters(rec.VoterIDs)
-	files, _ := logFiles(d.etcd)
-	if len(voters) < 2 || len(files) == 0 {
-		return false
+	return len(voters) >= 2 && slices.ContainsFunc(d.readDropped().members, voters.Has)
+}
+
+// IsLogDamaged reports whether [Dir.IsForced] cannot read the log to its end.
+func (d *Dir) IsLogDamaged() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.readDropped().damaged
+}
+
+func (d *Dir) readDropped() dropped {
+	files, err := logFiles(d.etcd)
+	if len(files) == 0 {
+		return dropped{damaged: err != nil}
 	}
 	last := files[len(files)-1]
 	info, err := os.Stat(last)
 	if err != nil {
-		return false // no server can start either
+		return dropped{damaged: true}
 	}
 	if d.dropped.file != last || !d.dropped.modified.Equal(info.ModTime()) {
 		l := &Log{after: math.MaxUint64}
-		_ = l.read(files[max(0, len(files)-2):]) // the entries before any damage count
-		d.dropped = dropped{last, info.ModTime(), l.dropped}
+		err := l.read(files[max(0, len(files)-2):]) // the entries before any damage count
+		d.dropped = dropped{last, info.ModTime(), l.dropped, err != nil && !errors.Is(err, errUnfinished)}
 	}
-	return slices.ContainsFunc(d.dropped.members, voters.Has)
+	return d.dropped
 }
 
 // addConfChange adds a raftpb.ConfChange{id = 1, type = 2, node_id = 3}. A request has an ID, for

@@ -215,3 +215,6 @@ func (n *Node) WasForcedInto(c *Cluster) bool { return n.IsForced() && n.disk.cl
 func (n *Node) HasDroppedVoters() bool {
 	return n.IsForced() && slices.ContainsFunc(n.disk.cluster.dropped, states.ParseVoters(n.disk.known).Has)
 }
+
+// IsDamaged implements [effects.Options.LogDamaged]. Every kind of damage hides the log from [Node.HasDroppedVoters].
+func (n *Node) IsDamaged() bool { return n.disk.damage != intact }

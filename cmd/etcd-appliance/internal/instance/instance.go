@@ -86,7 +86,8 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	defer closeEtcd()
 	options.Process, options.Disk, options.Etcd = process, renewedDir{dir, renewal}, etcd
 	options.Probe, options.ShedClients = etcd, process.ShedClients
-	options.Forced, options.RecordReplaced, options.CacheDatabase = dir.IsForced, dir.RecordReplaced, dir.CacheDatabase
+	options.Forced, options.LogDamaged = dir.IsForced, dir.IsLogDamaged
+	options.RecordReplaced, options.CacheDatabase = dir.RecordReplaced, dir.CacheDatabase
 	options.Authority = &authority.Change{Keeper: keeper}
 	options.Metrics = etcdv2.New(etcdv2.Config{TLS: c.TLS.LateClient()}).Metrics
 	v3, isV3 := etcd.(*etcdv3.Etcd)
