@@ -122,7 +122,10 @@ func (q *Quiet) awaitWhole() (excused string) {
 			if onCall == nil { // else a restore may be under way
 				q.watchLoss()
 			}
-			paged, q.lost = w.Now, nil
+			if q.lost == nil || !c.mustRecover(q.lost) { // an operator would hide a recovery that fails
+				paged = w.Now
+			}
+			q.lost = nil
 			q.restart()
 		case w.Now-paged <= operatorTime:
 			q.restart()
