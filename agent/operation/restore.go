@@ -140,7 +140,7 @@ func (r *restoration) resumes() bool {
 
 // recheck returns an error if a confirmed plan is out of date.
 func (r *restoration) recheck(ctx context.Context, p *Plan) error {
-	if _, err := r.askExternal(ctx); err != nil {
+	if err := r.recheckExternal(ctx); err != nil {
 		return err
 	}
 	if err := r.recheckSource(ctx); err != nil {

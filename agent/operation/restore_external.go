@@ -28,3 +28,14 @@ func (r *restoration) askExternal(ctx context.Context) (silent []string, err err
 	}
 	return silent, nil
 }
+
+// recheckExternal returns an error if an external member may run of which the plan has not warned.
+func (r *restoration) recheckExternal(ctx context.Context) error {
+	silent, err := r.askExternal(ctx)
+	for _, address := range silent {
+		if !slices.Contains(r.silent, address) {
+			return refuse("the external member at "+address+" no longer refuses connections, and may be running", runAgain)
+		}
+	}
+	return err
+}

@@ -50,3 +50,10 @@ func TestRestore_BesideSilentExternalMember(t *testing.T) {
 	d.answers = []func() bool{returns}
 	d.expect(d.restore(d.file("one", false)), "has external members", 0)
 }
+
+func TestRestore_RefusesIfExternalMemberBecomesSilent(t *testing.T) {
+	d := newMigratingDesk(t)
+	d.refusing = externalHost
+	d.answers = []func() bool{func() bool { d.refusing = ""; return true }}
+	d.expect(d.restore(d.file("one", false)), "may be running", 0)
+}
