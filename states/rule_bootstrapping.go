@@ -54,6 +54,8 @@ func (t *turn) bootstrap() verdict {
 	case !t.isInstalled(minor):
 		v.why = fmt.Sprintf("cannot form the cluster: no etcd %s server is installed", minor)
 		v.report(EtcdNotInstalled, v.why)
+	case len(clusters) == 0 && t.claimIsTooOldToFound():
+		v.why = "reading the bootstrap claim again before forming the cluster"
 	case t.startDue():
 		v.commands = []Command{StartEtcd{
 			Minor: minor, Name: t.Self.ID, Address: t.Self.Address,
@@ -61,6 +63,12 @@ func (t *turn) bootstrap() verdict {
 		}}
 	}
 	return v
+}
+
+// claimIsTooOldToFound reports whether the claim was read long before this founder's wait ended. An
+// operator may have deleted it since, and the end of the same wait lets other instances write a new one.
+func (t *turn) claimIsTooOldToFound() bool {
+	return t.Claim.Store != ClaimNowhere && (t.entered.Sub(t.Claim.At) > 2*medium || t.Now.Sub(t.Claim.At) > staleGroup)
 }
 
 // foundingTimeout is how long a founder without data waits for the others, although they may be a majority.
