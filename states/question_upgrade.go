@@ -115,7 +115,7 @@ func (t *turn) nextMinor() (to MinorVersion, blocked string) {
 		// that of the cluster.
 		return MinorVersion{}, fmt.Sprintf("waiting for etcd %s to migrate its data from version %s to %s", minor, t.Local().Storage, version)
 	case t.Wanted.Less(minor):
-		to = version // other members still run the older minor, or a downgrade to it is enabled, so this member can run it too
+		to = minor.previous() // other members still run the older minor, or a downgrade to it is enabled, so this member can run it too
 	case version == minor:
 		to = minor.Next()
 	default:
@@ -205,6 +205,9 @@ func (c *Cluster) UpgradeBlocked(lock *UpgradeLock, desired int) string {
 	if why := c.distrust(lock); why != "" {
 		return why
 	}
+	if lock.To.Less(lock.From) && c.runsAfter(lock.From) { // etcd enables a downgrade also in the middle of an upgrade
+		return fmt.Sprintf("waiting for the newer members to go back to etcd %s: they cannot run beside %s", lock.From, lock.To)
+	}
 	step := stepBetween(lock.From, lock.To)
 	return step.tooOld(c.Members)
 }
@@ -261,6 +264,9 @@ func (t *turn) upgradeBlocked(lock *UpgradeLock) string {
 		}
 		if in, ok := t.Group.Instance(m.Key()); ok && in.Leaving && m.Health == Yes { // it counts on this server when it removes itself
 			return fmt.Sprintf("waiting for %s to leave: instance is being terminated", m.Key())
+		}
+		if t.Local().Downgrade.Known() && lock.To.Less(lock.From) && !m.Version.Known() {
+			return fmt.Sprintf("waiting for %s to respond: its server may be too new for etcd %s", m.Key(), lock.To)
 		}
 	}
 	return t.Cluster.UpgradeBlocked(lock, t.Group.Desired)

@@ -75,6 +75,7 @@ func TestNextMinor_OneStepOrReason(t *testing.T) {
 		{"back, downgrade enabled", []string{"wants 3.5", "process running 3.7", "members 7 at 3.7 leader i-b: i-a, i-b, i-c", "local i-a leader i-b downgrade 3.6"}, "", "waiting for all members to respond"},
 		{"back by two minors, first downgrade enabled", []string{"wants 3.5", "installed 3.5 3.6", "members 7 at 3.6 leader i-b: i-a, i-b, i-c", "local i-a leader i-b downgrade 3.6"}, "", "runs 3.6 again"},
 		{"back, data migrated", []string{"wants 3.6", "process running 3.7", "members 7 at 3.6 leader i-b: i-a 3.7.1, i-b 3.7.1, i-c 3.7.1", "local i-a leader i-b storage 3.6"}, "3.6", ""},
+		{"back, cluster version two minors lower", []string{"wants 3.6", "process running 3.7", "members 7 at 3.5 leader i-b: i-a 3.7.1, i-b 3.6.16, i-c 3.6.16"}, "3.6", ""},
 		{"back, data not migrated yet", []string{"wants 3.6", "process running 3.7", "members 7 at 3.6 leader i-b: i-a 3.7.1, i-b 3.7.1, i-c 3.7.1", "local i-a leader i-b storage 3.7"}, "", "from version 3.7 to 3.6"},
 		{
 			"back to a placeholder version", []string{"wants 3.0", "installed 3.0 3.1", "process running 3.1", "members 7 at 3.0 leader i-b: i-a 3.1.20, i-b 3.1.20, i-c 3.1.20"},
@@ -146,6 +147,18 @@ func TestChanging_IfAnotherServerIsWanted(t *testing.T) {
 		}
 		if got := o.Changing(); got != c.want {
 			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+// An operator has enabled a downgrade to 3.5 while the members were being upgraded to 3.7.
+func TestUpgradeBlocked_ByMemberTwoMinorsNewer(t *testing.T) {
+	for last, want := range map[string]string{"3.5.35": "", "3.6.16": "", "3.7.3": "go back to etcd 3.6", "unhealthy 9s": "i-e to respond"} {
+		d := upgradeCandidate(t, "group desired 5: i-a running",
+			"members 7 at 3.5 leader i-b: i-a 3.6.16, i-b 3.6.16, i-c 3.6.16, i-d 3.6.16, i-e "+last, "local i-a leader i-b downgrade 3.5")
+		why := d.currentTurn().upgradeBlocked(&UpgradeLock{Owner: "i-a", Member: 0xa1, From: minor36, To: minorOf("3.5")})
+		if (why == "") != (want == "") || !strings.Contains(why, want) {
+			t.Errorf("%s: %q, want %q", last, why, want)
 		}
 	}
 }
