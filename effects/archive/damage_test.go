@@ -198,3 +198,26 @@ func FuzzEventsObject(f *testing.F) {
 		}
 	})
 }
+
+// Nothing shows how far a damaged last object reached, so the server may lag behind the intact ones too.
+func TestFinish_AddsSnapshotToFolderWithDamagedEnd(t *testing.T) {
+	for stoppedAt, want := range map[int]int64{5: 12, 12: 12, 13: 13} {
+		inBubble(t, func(b *bench) {
+			b.archiveHours()
+			b.store.objects[eventsName(ClusterID(0xc1), 13)] = []byte{}
+			stopped := b.twin().etcd
+			stopped.history = slices.Clone(b.etcd.history[:stoppedAt-1])
+			w := NewWriter(Config{Etcd: finalEtcd{stopped}, Store: b.store, Exclusive: true, Temp: func() (File, error) { return TempFile("") }})
+			if err := w.Finish(b.Context()); err != nil {
+				b.Error(err)
+			}
+			_, err := b.rebuild(b.store, Target{})
+			if good := LastGood(err); good == nil || good.Revision != want {
+				b.Errorf("a server stopped at %d: the restore returns %v, want the last good point %d", stoppedAt, err, want)
+			}
+			if _, err := b.rebuild(b.store, Target{Revision: want}); err != nil {
+				b.Errorf("a server stopped at %d: revision %d: %v", stoppedAt, want, err)
+			}
+		})
+	}
+}

@@ -259,6 +259,7 @@ func (e *end) reach() int64 {
 // history: a restore would take a new folder, and lack what the other members have archived.
 func (e *end) isAheadOf(state State) bool { return state.Final && state.Revision < e.reach() }
 
+// readEnd returns [ErrDamaged] if the end is unknown, together with the last end that can be read.
 func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
 	e := &end{folder: folder}
 	var err error
@@ -274,12 +275,15 @@ func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
 		first--
 		size += objects[first].Size
 	}
+	intact := *e
 	for _, o := range objects[first:] {
-		if e.head, err = e.read(ctx, store, o.Name); err != nil && !errors.Is(err, ErrDamaged) {
+		if e.head, err = e.read(ctx, store, o.Name); err == nil {
+			intact = *e
+		} else if !errors.Is(err, ErrDamaged) {
 			return e, fmt.Errorf("read the end of the archive: %w", err)
 		}
 	}
-	return e, err // the last object has the end
+	return &intact, err // the last object has the end
 }
 
 // sameHash compares the keys of the newest full snapshot with the cluster. It reports whether they

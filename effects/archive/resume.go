@@ -108,8 +108,16 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
+	w.mu.Lock()
+	w.known = f.folders
+	w.mu.Unlock()
 	if errors.Is(f.reason, errDiverged) {
 		if err := w.confirmHistory(ctx); err != nil {
+			return err
+		}
+	}
+	if errors.Is(f.reason, ErrDamaged) {
+		if entered, err := w.enterDamaged(ctx, cluster, f.newest); entered || err != nil {
 			return err
 		}
 	}
@@ -131,10 +139,30 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 		f.own = &end{folder: nextFolder(f.newest)}
 		w.Log.Error().Err(f.reason).Str("before", f.newest).Str("folder", f.own.folder).Msg("archive: beginning a new folder")
 	}
-	w.mu.Lock()
-	w.known = f.folders
-	w.mu.Unlock()
 	return w.enter(ctx, cluster, f.own)
+}
+
+// enterDamaged lets a stopped server add a snapshot, and no events, to its folder whose end is damaged.
+// The server may lag. A restore would prefer a new folder, and miss both the damage and the later revisions.
+func (w *Writer) enterDamaged(ctx context.Context, cluster uint64, folder string) (entered bool, err error) {
+	r, err := w.readState(ctx)
+	if err != nil || !r.Final {
+		return false, err
+	}
+	e, err := readEnd(ctx, w.Store, folder)
+	if !errors.Is(err, ErrDamaged) {
+		return false, err
+	}
+	switch _, err := e.belongsTo(ctx, w.Store, w.Etcd, cluster); {
+	case errors.Is(err, errDiverged), errors.Is(err, errUnproven), e.isEndUnproven:
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	if r.Revision > e.last {
+		e.head = head{last: r.Revision, since: r.Revision + 1} // as after a gap
+	}
+	return true, w.enter(ctx, cluster, e)
 }
 
 // folderInterval is how often an exclusive writer looks for a later folder while the cluster changes.
