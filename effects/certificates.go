@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -34,7 +35,7 @@ func (e *Effects) clusterIsPlain() bool {
 func (e *Effects) observeKeys() {
 	var err error
 	disk := &e.facts.Disk
-	e.facts.Trust = ""
+	e.facts.Trust, e.trustAtStart = "", cmp.Or(e.trustAtStart, disk.Trust)
 	switch {
 	case e.keys == "":
 	case disk.Encryption == states.Unencrypted, disk.State == states.DiskEmpty && e.facts.Process.Running == states.No: // no server has read certificates
@@ -42,6 +43,8 @@ func (e *Effects) observeKeys() {
 	case !disk.Encryption.PlainPeers():
 		if e.facts.Trust, err = e.Authority.Prepare(e.keys); e.facts.Trust == disk.Trust && disk.Trust != "" {
 			e.facts.NewKey = e.keys
+		} else if disk.Trust != e.trustAtStart && disk.Trust != "" { // it has missed a step, and would reject the members that take the next
+			e.facts.NewKey = cmp.Or(e.facts.NewKey, e.Key)
 		}
 	}
 	e.note(states.AuthorityFailing, "certificates of the new authority key", err, false)

@@ -36,6 +36,20 @@ func TestApplyKey_MemberChangesKeyByRestart(t *testing.T) {
 	}
 }
 
+func TestApplyKey_DaemonThatMissedStepRestarts(t *testing.T) {
+	files := &stubAuthority{"old"}
+	r := newRig(t, func(r *rig, o *Options) {
+		o.Key, o.Authority = "old", files
+		r.disk.state = states.Disk{State: states.DiskMember}
+	})
+	r.Observe()
+	files.inUse = "old new"
+	r.applyEncryptionTags([]asgtypes.TagDescription{{Key: aws.String(KeyTag), Value: aws.String("new old")}})
+	if key := r.Observe().NewKey; key != "old" {
+		t.Errorf("it restarts with the keys %q, want its own", key)
+	}
+}
+
 // While a server accepts HTTP, the daemon uses it: it is the first URL in the member list, and needs no certificate.
 func TestClientURL_FollowsEncryption(t *testing.T) {
 	r := newRig(t, func(_ *rig, o *Options) { o.ClientTLS, o.PeerTLS = true, true })
