@@ -22,6 +22,9 @@ func (r *restorer) kept(ctx context.Context, cluster uint64, instance string) (d
 	if r.ports.Archived {
 		choice, err = Choose(ctx, r.ports.Store, cluster, instance, data)
 	}
+	if err == nil && choice.damage != nil {
+		err = r.noteDamage(ctx, cluster, data.Revision(), choice.damage)
+	}
 	if err != nil {
 		data.Close()
 		return nil, 0, err
@@ -41,15 +44,20 @@ func (r *restorer) kept(ctx context.Context, cluster uint64, instance string) (d
 type Choice struct {
 	Archive *archive.Plan // nil if the data is better
 	Lacks   string        // a sentence, if the other source has writes of another history
+	damage  error         // that may hide later writes in the archive, if the data is better
 }
 
 // Choose prefers the archive if that has writes which the data of an instance lacks. Lost members may
 // have archived what this one had not received yet. And the log of a former leader can end with entries
 // that were never committed, where the archive has those that were.
 func Choose(ctx context.Context, store archive.Store, cluster uint64, instance string, data Database) (Choice, error) {
-	last, err := LastPlan(ctx, store, cluster)
+	last, damage := rebuildLast(ctx, store, cluster, readNothing)
+	last, err := usablePlan(last, damage)
+	if !errors.Is(damage, archive.ErrDamaged) {
+		damage = nil
+	}
 	if err != nil || last == nil {
-		return Choice{}, err
+		return Choice{damage: damage}, err
 	}
 	isBetter := last.Revision > data.Revision()
 	if log, hasLog := data.(divergent); hasLog && !isBetter {
@@ -58,9 +66,9 @@ func Choose(ctx context.Context, store archive.Store, cluster uint64, instance s
 		}
 	}
 	if isBetter {
-		return Choice{last, DropWarning(ctx, last, instance, data)}, nil
+		return Choice{Archive: last, Lacks: DropWarning(ctx, last, instance, data)}, nil
 	}
-	return Choice{Lacks: forkWarning(ctx, last, data)}, nil
+	return Choice{Lacks: forkWarning(ctx, last, data), damage: damage}, nil
 }
 
 // divergent is data whose log may end with entries that the archive contradicts.
