@@ -27,7 +27,11 @@ func (t *turn) promoteCopy(v *verdict, me *Member) {
 		v.why, v.commands = "the voters have different data: raising the alarm CORRUPT", []Command{RaiseCorrupt{}}
 	case t.hasWrongCopy():
 		v.why, v.commands = wrongCopy+": stopping etcd", []Command{StopEtcd{Why: "its copy differs"}}
-	case t.voteBlocked() != "": // another instance has taken the room while this daemon was paused
+	case t.HasNoRoom(t.Existing) && t.Cluster.Upgrade.Known == Yes: // another instance has taken it while this daemon was paused
+		// The wait can last for days, and a learner cannot defragment: it would keep the alarm NOSPACE raised.
+		v.why = "the migration has no room for another voter: removing this learner"
+		v.commands = append(v.commands, RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "learner for which the migration has no room"})
+	case t.voteBlocked() != "":
 		v.why, v.needs.Peers, v.needs.Cluster = t.voteBlocked(), slow, restMembers
 	case witness != nil && t.mustCompare(me):
 		v.why = "comparing the received data with that of " + witness.Key()
