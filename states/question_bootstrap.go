@@ -63,7 +63,16 @@ func (t *turn) hasLostFirstStart() bool {
 // founders that are not terminated are no majority. Then the claim cannot form a cluster.
 func (t *turn) blocksFounding() bool {
 	mayStart := func(v Voter) bool { return v.Instance != t.Self.ID && t.Group.Terminated(v.Instance) != Yes }
-	return t.inPendingClaim() && (t.hasLostFirstStart() || t.Disk.SetAside) && !t.Claim.Record.voters().IsQuorum(mayStart)
+	cannotStart := t.hasLostFirstStart() || t.Disk.SetAside || t.foundsInVain()
+	return t.inPendingClaim() && cannotStart && !t.Claim.Record.voters().IsQuorum(mayStart)
+}
+
+// foundsInVain reports whether a founder's server may never reach a quorum, and would prevent the
+// restore of a cluster that has served without it. Whether it has, and whether missing founders are
+// terminated, is read only after the claim.
+func (t *turn) foundsInVain() bool {
+	exists := func(v Voter) bool { return t.Group.Terminated(v.Instance) == No }
+	return t.inPendingClaim() && t.OnTotalLoss == RestoreOnTotalLoss && len(t.runningClusters()) == 0 && !t.Claim.Record.voters().IsQuorum(exists)
 }
 
 // bootstrapDueWithoutClaim decides without a record of earlier clusters. A cluster that has lost

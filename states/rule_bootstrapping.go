@@ -51,6 +51,9 @@ func (t *turn) bootstrap() verdict {
 		// The cluster may have grown while AWS did not answer, which also kept its claim open.
 		v.why = "the data of the first start is lost: looking for instances that have joined since"
 		v.report(DataLost, v.why)
+	case t.foundsInVain():
+		v.why = "most instances of the bootstrap claim are missing: not starting etcd, which would prevent a restore"
+		t.reportLostFounder(&v)
 	case !t.isInstalled(minor):
 		v.why = fmt.Sprintf("cannot form the cluster: no etcd %s server is installed", minor)
 		v.report(EtcdNotInstalled, v.why)
