@@ -20,7 +20,7 @@ func (t *turn) leaveStray() (verdict, bool) {
 func (t *turn) discoverStray(o origin) verdict {
 	v := verdict{needs: joinNeeds(), why: o.describe(t)}
 	owner, _ := t.Group.Instance(t.Disk.Name)
-	free := o.isObsolete() || t.isGivenUp() || t.State == Leaving
+	free := t.hasObsoleteData() || t.State == Leaving
 	if free {
 		v.needs = Needs{Cluster: fast}
 	}

@@ -174,8 +174,7 @@ func (t *turn) savesAside() bool {
 // mustSetAside reports whether an instance that is being terminated must set its data aside, so that
 // it is copied to the archive: no cluster continues it, or an operator has given it up.
 func (t *turn) mustSetAside() bool {
-	o := t.origin()
-	isLeftOver := o.isObsolete() || o != continues && t.isGivenUp() || t.mayHaveOwnWrites() && !t.awaitsRestart()
+	isLeftOver := t.hasObsoleteData() || t.mayHaveOwnWrites() && !t.awaitsRestart()
 	return isLeftOver && !t.archivesLast() && t.hasTimeToSave(t.Process.Exited)
 }
 

@@ -145,6 +145,12 @@ func (t *turn) isLastOfLostCluster() bool {
 // isObsolete reports whether it is known that no quorum needs the data.
 func (o origin) isObsolete() bool { return o == forked || o == replaced || o == inTheWay || o == ended }
 
+// hasObsoleteData reports whether no server may run on the data, and either no quorum needs it or an operator has given it up.
+func (t *turn) hasObsoleteData() bool {
+	o := t.origin()
+	return o.isObsolete() || o != continues && t.isGivenUp()
+}
+
 // describe says why no server may run on the data.
 func (o origin) describe(t *turn) string {
 	switch o {
