@@ -164,7 +164,7 @@ func (r *review) run(ctx context.Context, d states.AsideData) error {
 		case d.Kept:
 		case finding.IsProof():
 			return r.discard(d, states.InCluster, "the cluster has all its content")
-		case r.Archived && finding.Missing+finding.Differing == 0 && !finding.Alone && !d.IsOfOther(r.cluster):
+		case r.Archived && finding.Missing+finding.Differing == 0 && !finding.Alone && r.continues(d):
 			// The cluster continues its history, and nothing that can be read contradicts that.
 			object, err := r.copy(ctx, d, false)
 			if err != nil {
@@ -189,6 +189,12 @@ func (r *review) run(ctx context.Context, d states.AsideData) error {
 		return err
 	}
 	return r.Aside.Keep(d)
+}
+
+// continues reports whether the cluster of the data still runs. The leader looks for the unreported
+// copies of a lost cluster only once, and an instance that has hung can store its copy much later.
+func (r *review) continues(d states.AsideData) bool {
+	return r.cluster != 0 && !d.Replaced && !d.IsOfOther(r.cluster)
 }
 
 func (r *review) compare(ctx context.Context, d states.AsideData) (archive.Finding, error) {

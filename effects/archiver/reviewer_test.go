@@ -135,6 +135,25 @@ func TestReviewer_DeletesOnlyWithProof(t *testing.T) {
 	}
 }
 
+func TestReviewer_ReportsCopyUnlessItsClusterRuns(t *testing.T) {
+	const want = "copied to kept/old-i-a.tar.zst; kept true, reported true"
+	for name, c := range map[string]struct {
+		cluster  uint64
+		replaced bool
+	}{
+		"no cluster was found":                   {},
+		"the last known cluster is now replaced": {cluster: 7, replaced: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &shelf{data: []states.AsideData{{Name: "old", Cluster: 7, Replaced: c.replaced}}}
+			s.reviewer(true).Start("i-a", c.cluster, "")
+			if got := s.outcome(); got != want {
+				t.Errorf("%s: %s; want %s", name, got, want)
+			}
+		})
+	}
+}
+
 func TestReviewer_DeletesOnlyAfterReadingCopyBack(t *testing.T) {
 	const first, second = "set-aside/old-i-a-0000000000000007.tar.zst", "set-aside/old-2-i-a-0000000000000007.tar.zst"
 	for name, c := range map[string]struct {
