@@ -453,11 +453,15 @@ func TestVerifyAndRepair_WaitsForTheFolderOfAnotherHistory(t *testing.T) {
 		b.etcd.put("b", "k")
 		time.Sleep(20 * time.Second)
 		stop()
+		b.etcd.put("b", "later")
+		c := Config{Store: b.store, Temp: func() (File, error) { return TempFile("") }}
+		if result, err := VerifyAndRepair(b.Context(), c, agreeing{b.etcd}, CompareIn(b.TempDir()), nil); err == nil || !strings.Contains(err.Error(), "no writer") {
+			b.Errorf("without a writer: result %+v, error %v", result, err)
+		}
 		go func() {
 			time.Sleep(10 * time.Second)
 			b.archived()
 		}()
-		c := Config{Store: b.store, Temp: func() (File, error) { return TempFile("") }}
 		result, err := VerifyAndRepair(b.Context(), c, agreeing{b.etcd}, CompareIn(b.TempDir()), nil)
 		if err != nil || result.Damage != "" {
 			b.Errorf("result %+v, error %v", result, err)
