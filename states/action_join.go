@@ -19,11 +19,16 @@ func (t *turn) finishJoin() []Command {
 	return append(record, t.releaseJoinLock()...)
 }
 
+// isRemainingVoter reports whether the member list that is left without a quorum has this member as a
+// voter. etcd lists a client URL only after a quorum has agreed.
+func (t *turn) isRemainingVoter() bool {
+	return slices.ContainsFunc(t.Cluster.Remaining, func(m Member) bool { return m.ID == t.Disk.Member && !m.Learner && m.Started() })
+}
+
 // recordVote restores the record of a voter that has no quorum. Without it, what may be the last copy
-// would be treated as the data of a learner. etcd lists a client URL only after a quorum has agreed.
+// would be treated as the data of a learner.
 func (t *turn) recordVote() []Command {
-	votes := func(m Member) bool { return m.ID == t.Disk.Member && !m.Learner && m.Started() }
-	if t.Disk.Joined || t.Disk.Restored || !t.isStranded() || !slices.ContainsFunc(t.Cluster.Remaining, votes) {
+	if t.Disk.Joined || t.Disk.Restored || !t.isStranded() || !t.isRemainingVoter() {
 		return nil
 	}
 	return []Command{RecordJoined{t.Disk.KnownVoters}}
