@@ -231,7 +231,7 @@ func (q *clusterQuery) readMembers(ctx context.Context, endpoints []string) erro
 	c.By = list.By
 	c.ID = list.ClusterID
 	c.Members = list.Members
-	c.Known, c.Lost, c.Remaining = states.Yes, time.Time{}, nil
+	c.Known, c.Lost, c.Remaining, c.ListedHere = states.Yes, time.Time{}, nil, nil
 	return nil
 }
 
@@ -243,8 +243,9 @@ const remainingInterval = time.Second
 // A server that was started without a quorum does not answer.
 func (q *clusterQuery) askRemaining(ctx context.Context) []states.Member {
 	last := q.cluster.Members
+	q.cluster.ListedHere = nil
 	if own, err := q.Peers.Ask(ctx, q.address); err == nil { // this daemon may have started after the loss
-		q.listed = append(q.listed, own.Members...)
+		q.listed, q.cluster.ListedHere = append(q.listed, own.Members...), own.Members
 		if slices.ContainsFunc(own.Members, func(m states.Member) bool { return m.ID == q.cluster.By && m.Address == q.address }) {
 			last = nil // the same server has given that list, and may have applied a removal since
 		}

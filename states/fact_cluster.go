@@ -26,6 +26,8 @@ type Cluster struct {
 	// Remaining are the members that any server lists, by ID. They are asked only while there is no
 	// quorum. Applied is 0 for those that do not answer.
 	Remaining []Member
+	// ListedHere are those that the local server lists on its peer port, where it responds without a quorum too.
+	ListedHere []Member
 }
 
 // Member finds a member by ID.

@@ -76,13 +76,16 @@ func (t *turn) quorumTerminated() bool {
 	return len(voters) > 0 && !t.Group.mayReachQuorum(voters) && !t.mayHaveLeader() && !t.hasSuccessors()
 }
 
-// mayHaveLeader reports whether the local server has a leader, or is silent while its record and the claim
-// both list voters that may be a quorum. A server that is behind goes on listing voters that were removed.
+// mayHaveLeader reports whether the local server has a leader, or is silent while it, its record and the claim
+// all list voters that may be a quorum. Another server that is behind goes on listing voters that were removed.
 func (t *turn) mayHaveLeader() bool {
 	if t.Local().Answers == Yes || t.Process.Running != Yes {
 		return t.Local().hasLeader()
 	}
 	r, g := &t.Claim.Record, &t.Group
+	if own := votersIn(t.Cluster.ListedHere); len(own) > 0 && !g.mayReachQuorum(own) { // record and claim lack a promotion right before the loss
+		return false
+	}
 	isClaimed := t.Claim.Exists == Yes && r.isOf(t.Disk.Cluster, t.PeerPort)
 	return g.mayReachQuorum(t.recordedVoters()) && (!isClaimed || g.mayReachQuorum(r.voters()))
 }
