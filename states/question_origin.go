@@ -55,7 +55,9 @@ func (t *turn) wouldFork() bool {
 		_, listed := c.Member(t.Disk.Member)
 		return !listed || c.continuesVoters(recorded) // else the members that respond have joined it since
 	}
-	return t.asOnlyMember().mayContinueElsewhere(recorded)
+	// Only the claim shows voters that have replaced all recorded ones. Discovering waits for it, and Leaving does not.
+	mayHaveSuccessors := t.hasSuccessors() || t.Ending.Terminating == Yes && t.claimIsUnread()
+	return mayHaveSuccessors || t.asOnlyMember().mayContinueElsewhere(recorded)
 }
 
 // asOnlyMember returns the turn with the member list that a server on forced data would show.
