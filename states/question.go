@@ -28,6 +28,7 @@ type memory struct {
 	ran      server    // the last one that ran on the data of a known cluster
 	ranToken string    // of the last restored data on which a server ran
 	led      time.Time // when the server last had a leader
+	viable   time.Time // when a terminating instance last found that the quorum may return
 	disputed bool      // [turn.suspectsFork] was true when the server last showed its member list
 	expelled bool      // the last turn has reported a removal that is not confirmed
 

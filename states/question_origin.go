@@ -128,6 +128,9 @@ func (t *turn) looksRestored() bool {
 // isLastOfLostCluster reports whether the hook has held the last instance of a lost cluster for long. Its
 // server keeps the new instances from restoring the archive, also if it has missed its removal.
 func (t *turn) isLastOfLostCluster() bool {
+	if t.Process.Running == Yes && t.Now.Sub(t.viable) < slow {
+		return false // a server that has just become reachable lists removed voters until a leader is elected
+	}
 	r, g := &t.Claim.Record, &t.Group
 	wait := leaveTimeout
 	if g.Hook.Holds == Terminating && len(r.Members) > 1 && g.mayReachQuorum(r.voters()) { // a member that is cut off misses removals
