@@ -108,10 +108,11 @@ func repairByHand(f *Injector, n *world.Node, e plan.Fault) {
 	}
 	heal := f.world.Network.Cut(f.world.Network.Between(func(a, b *world.Node) bool { return (a == n) != (b == n) }))
 	f.world.Lasts(time.Duration(e.Size)*time.Second, func() {
-		heal()
 		if !f.active {
+			heal()
 			return
 		}
+		f.world.Lasts(time.Second, heal) // the member would catch up while the others still run
 		if e.What == forceTwo {
 			others = others[1:]
 		}
