@@ -57,10 +57,10 @@ func (t *turn) hasUnarchivedWrites() bool {
 	return t.Archive.Configured && !archived && stopped && (t.endsWithGroup() || t.mayEndWithGroup() || t.origin() == ended || t.outlivesCluster())
 }
 
-// outlivesCluster reports whether a member has left a cluster that has stopped responding since. An
+// outlivesCluster reports whether a member has left a cluster that is not known to respond. An
 // outage of AWS delays both the end of the hook and the archive, so its data can be the last copy.
 func (t *turn) outlivesCluster() bool {
-	return t.Ending.Terminating == Yes && t.hasLeft() && t.Cluster.Known == No && t.origin() == continues && !t.endsWithGroup()
+	return t.Ending.Terminating == Yes && t.hasLeft() && t.Cluster.Known != Yes && t.origin() == continues && !t.endsWithGroup()
 }
 
 // drainTimeout is how long after the end of its server a replaced member archives its last changes.
