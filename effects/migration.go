@@ -14,11 +14,12 @@ import (
 type Migration struct {
 	ports     Options
 	endpoints []string
+	known     []string // all endpoints that were used, the latest first
 }
 
 // NewMigration uses Etcd, Now, WithTimeout and Parallel of the options.
 func NewMigration(ports Options, endpoints []string) *Migration {
-	return &Migration{ports, endpoints}
+	return &Migration{ports: ports, endpoints: endpoints}
 }
 
 // Sides are the members of a cluster, with their health.
@@ -29,8 +30,11 @@ type Sides struct {
 
 // Look reads the members through quorum, and checks their health.
 func (g *Migration) Look(ctx context.Context) (s Sides, err error) {
+	isCurrent := func(url string) bool { return slices.Contains(g.endpoints, url) }
+	g.known = slices.Concat(g.endpoints, slices.DeleteFunc(g.known, isCurrent))
 	list, err := g.ports.Etcd.Members(ctx, g.endpoints)
 	if err != nil {
+		g.endpoints = slices.Clone(g.known) // a forced member lists only itself, and stops when the others return
 		return s, fmt.Errorf("read the member list: %w", err)
 	}
 	keys, err := g.ports.Etcd.Keys(ctx, g.endpoints, MigrationKey)
