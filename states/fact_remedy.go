@@ -33,6 +33,7 @@ const (
 	Return        Action = "return"
 	SaveData      Action = "save_data"
 	ReviewKept    Action = "review_kept"
+	ReviewOld     Action = "review_old"
 	Unlock        Action = "unlock"
 )
 
@@ -54,6 +55,7 @@ var instructions = map[Action]string{
 	Return:        "Return INSTANCE to its group, or terminate it while the other members are healthy.",
 	SaveData:      "Stop the termination if you can. Otherwise copy the instance's data directory to another machine.",
 	ReviewKept:    "Run `etcd-appliance kept diff`, and then `etcd-appliance kept delete`.",
+	ReviewOld:     "Copy the writes that you need from the old machines, and then run `etcd-appliance migrate finish`.",
 	Unlock:        "If the owner of the lock cannot continue, run `etcd-appliance unlock`.",
 }
 
@@ -75,7 +77,7 @@ var actions = map[Code][]Action{
 	ClusterNotFormed:     {Investigate},
 	CommandFailing:       {Investigate},
 	DaemonSilent:         {Revive},
-	DataKept:             {ReviewKept},
+	DataKept:             {ReviewKept, ReviewOld},
 	DataLost:             {Wait},
 	DataSwapped:          {StartMembers, Recover},
 	DataUnreadable:       {Correct, Recover},

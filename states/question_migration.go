@@ -20,6 +20,13 @@ func (t *turn) mayBeMigrating() bool {
 	return t.isMigrating() || t.joinsExisting() && t.Disk.Voters == "" && t.Cluster.Known != Yes
 }
 
+// mayHaveForcedOutOld reports whether --force-new-cluster may have dropped the old members, with writes
+// that only they have. It has not if the running server has listed them, or the cluster was restored.
+func (t *turn) mayHaveForcedOutOld() bool {
+	hasListed := !t.listedOld.IsZero() && t.listedOld.Equal(t.Process.Started)
+	return !hasListed && len(t.Claim.Record.Replaced) == 0
+}
+
 // awaitsCommit is the reason of an instance for which a migration has no room.
 const awaitsCommit = "waiting for etcd-appliance migrate commit or finish: until then the old members alone stay a quorum"
 

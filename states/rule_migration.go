@@ -30,11 +30,14 @@ func (t *turn) recordMigration(v *verdict) {
 			v.commands = append(v.commands, RecordMigration{m.In(phase, t.Existing, t.Cluster.Members)})
 		}
 	}
-	switch {
+	switch isOver := m.IsOpen() && !slices.ContainsFunc(t.Cluster.Members, isExternal); {
 	case t.isMigrating() && !m.IsOpen():
 		record(MigrationJoined)
-	case m.IsOpen() && !slices.ContainsFunc(t.Cluster.Members, isExternal):
+	case isOver && !t.mayHaveForcedOutOld():
 		record(MigrationFinished)
+	case isOver && t.Now.Sub(t.entered) > reportAfter: // migrate finish may be about to record it
+		text := "the old members at %s are no longer listed, and migrate finish has not confirmed their removal: keep their disks, which may have writes that the cluster lacks"
+		v.advise(DataKept, fmt.Sprintf(text, strings.Join(m.Hosts, ", ")), Remedy{Action: ReviewOld})
 	case t.IgnoresJoin(t.Existing):
 		v.report(JoinBlocked, fmt.Sprintf("--join is ignored, because this group has its own cluster, and no migration from %s is recorded: "+
 			"keep those machines running; to migrate, create a new group with --join, and otherwise remove the setting", strings.Join(t.Existing, ", ")))

@@ -33,6 +33,8 @@ type Migrate struct {
 	Yes     bool          // the plan is confirmed in advance
 	Force   bool          // continue although clients use the members that go
 	Observe time.Duration // how long their requests are counted
+
+	removedLast bool // this command has removed the last old member through a quorum
 }
 
 // Asked is the part of [Person] that a migration needs.
@@ -231,7 +233,9 @@ func (m *Migrate) removeExternal(ctx context.Context, confirmed []states.Member)
 	if err != nil {
 		return "", err
 	}
-	return removal(m.Cluster.RemoveExternal(ctx, g.Desired))
+	removed, err := m.Cluster.RemoveExternal(ctx, g.Desired)
+	m.removedLast = removed != nil && len(s.External) == 1
+	return removal(removed, err)
 }
 
 const afterMigration = `The migration is finished. Next:
@@ -252,7 +256,7 @@ func (m *Migrate) explainEnd(ctx context.Context, s *effects.Sides, g *GroupSize
 			"keep the old machines running, and see etcd-appliance status")
 	}
 	if s.Record.IsOpen() {
-		if err := m.record(ctx, states.MigrationFinished, func(s *effects.Sides) bool { return len(s.External) == 0 }); err != nil {
+		if err := m.recordFinished(ctx); err != nil {
 			return err
 		}
 	}
@@ -271,6 +275,23 @@ func (m *Migrate) explainEnd(ctx context.Context, s *effects.Sides, g *GroupSize
 	m.awaitClaim(ctx)
 	m.Person.Say(afterMigration)
 	return nil
+}
+
+const unseenRemoval = "warning: this command has not removed the last old member; " +
+	"if --force-new-cluster has dropped it, the old machines may have writes that the cluster lacks"
+
+// recordFinished closes the record, which ends the leader's report of writes on the old machines. A
+// script cannot judge those, so --yes leaves the record to the leader, which closes it if it is safe.
+func (m *Migrate) recordFinished(ctx context.Context) error {
+	if !m.removedLast {
+		if m.Person.Say(unseenRemoval); m.Yes {
+			return nil
+		}
+		if !m.Person.Confirm(ctx, "Give up writes that only the old machines have?") {
+			return refuse("the migration is not recorded as finished", "copy the writes that you need, and run the command again")
+		}
+	}
+	return m.record(ctx, states.MigrationFinished, func(s *effects.Sides) bool { return len(s.External) == 0 })
 }
 
 // awaitClaim waits for the leader to take the old members off the claim. Until then no daemon

@@ -181,3 +181,22 @@ func TestMigrate_ChangesOnlyWhatIsSafe(t *testing.T) {
 		}
 	}
 }
+
+func TestMigrate_OnlyAPersonGivesUpTheWritesOfDroppedMembers(t *testing.T) {
+	for name, c := range map[string]struct {
+		yes, answer, refuses bool
+		did                  string
+	}{
+		"confirmed": {answer: true, did: "record:finished"},
+		"declined":  {refuses: true},
+		"--yes":     {yes: true, answer: true},
+	} {
+		v := newMove()
+		m := v.command()
+		v.members, v.record.Value, v.answer, m.Yes = v.instances, "committed old1", func() bool { return c.answer }, c.yes
+		_, err := m.Finish(t.Context())
+		if (err != nil) != c.refuses || !slices.Contains(v.said, unseenRemoval) || strings.Join(v.did, " ") != c.did {
+			t.Errorf("%s: it said %q, did %q, and returned %v", name, v.said, v.did, err)
+		}
+	}
+}

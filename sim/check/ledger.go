@@ -23,12 +23,12 @@ type dataCopy struct {
 	place  etcdfake.Place
 	object string // in the archive
 
-	external string // the machine that has it instead
+	external *etcdfake.Node // the machine that has it instead
 }
 
 func (d dataCopy) String() string {
-	if d.external != "" {
-		return "the data directory of " + d.external
+	if d.external != nil {
+		return "the data directory of " + d.external.ID
 	}
 	if d.node == nil {
 		return d.object + " in the archive"
@@ -50,7 +50,7 @@ func (c *Checker) copies() []dataCopy {
 	}
 	for _, n := range c.world.External {
 		n.Contents(func(_ etcdfake.Place, content etcdfake.Content) {
-			list = append(list, dataCopy{head: ledger.Parse(content.V3), external: n.ID})
+			list = append(list, dataCopy{head: ledger.Parse(content.V3), external: n})
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.archived.heads)) {
@@ -123,7 +123,7 @@ func releasesNoLastCopy(c *Command) error {
 }
 
 // reportsMissingWrites is S13. Each write that the cluster lacks must be in a copy that is reported:
-// one on an instance by that instance, or by name if it hangs, and one in the archive by any.
+// one on an instance by that instance, or by name if it hangs, and one in the archive or on an old machine by any.
 func reportsMissingWrites(q *Quiet) error {
 	cluster, book := q.world.Served(), &q.world.Ledger
 	if cluster == nil || !cluster.HasQuorum() {
@@ -137,7 +137,7 @@ func reportsMissingWrites(q *Quiet) error {
 		if book.Contains(v2, d.head) || book.Contains(v3, d.head) || reported {
 			continue
 		}
-		if q.check.excuses(onRetiredMachine, d.external != "" && q.world.History.Finished) {
+		if q.check.excuses(onRetiredMachine, d.external != nil && q.world.History.Finished) {
 			continue
 		}
 		if !q.check.excuses(operatorGaveUpWrites, q.world.History.Confirmed[book.Cluster(d.head)]) {
@@ -155,6 +155,8 @@ func (q *Quiet) reports(d dataCopy) bool {
 		return slices.ContainsFunc(n.Daemon.Reported(), func(r states.Report) bool {
 			names := func(place string) bool { return r.Code == states.DataSwapped && strings.Contains(r.Text, place) }
 			switch {
+			case d.external != nil:
+				return r.Remedy().Action == states.ReviewOld && strings.Contains(r.Text, d.external.Address)
 			case d.node != nil && d.node != n:
 				return d.node.Hung && names(d.node.ID)
 			case d.node != nil && d.place == etcdfake.InUse:

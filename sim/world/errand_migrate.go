@@ -29,7 +29,7 @@ func (w *World) Migrate(command string, ended func(*Errand)) *Errand {
 				s, err := old.Etcd().Status(ctx, e.Node.clientURL(host))
 				return err == nil && s.Leader != 0
 			},
-			Person: errandPerson{e}, Clock: besideClock{e.process.beside, w.Time}, Parallel: oneByOne, Observe: 10 * time.Second,
+			Person: migratingPerson{errandPerson{e}}, Clock: besideClock{e.process.beside, w.Time}, Parallel: oneByOne, Observe: 10 * time.Second,
 			Force: true, // the client writes to every machine
 		}
 		run := map[string]func(context.Context) (operation.Outcome, error){"commit": m.Commit, "finish": m.Finish, "leave": m.Leave}
@@ -39,6 +39,15 @@ func (w *World) Migrate(command string, ended func(*Errand)) *Errand {
 		return err
 	})
 	return e
+}
+
+// migratingPerson tells the checks when the operator has retired old machines that the command has not removed.
+type migratingPerson struct{ errandPerson }
+
+func (p migratingPerson) Confirm(ctx context.Context, question string) bool {
+	h, confirmed := &p.Node.World.History, p.errandPerson.Confirm(ctx, question)
+	h.Finished = h.Finished || confirmed && strings.HasPrefix(question, "Give up writes")
+	return confirmed
 }
 
 // migratingEtcd tells the checks what the command does.
