@@ -148,9 +148,7 @@ func (t *turn) handOver() (verdict, bool) {
 		v.why = "instance is being terminated, but the other members have no quorum without it: keeping etcd running"
 		v.report(TerminationUnsafe, v.why)
 		t.interruptWithdrawal(&v)
-		if local.Leader == me.ID {
-			t.makeRoom(&v)
-		}
+		t.makeRoom(&v)
 	case !me.Learner && t.prepareRemoval(&v):
 		return v, true
 	case leads:
@@ -179,7 +177,11 @@ func (t *turn) prepareRemoval(v *verdict) bool {
 		return false
 	}
 	v.withdrawal = withdrawal{began: cmp.Or(t.withdrawal.began, t.Now), seen: t.withdrawal.seen, lastFailureAt: t.lastDNSFailure()}
-	return t.withdrawFromDNS(v) || t.handOverClaim(v)
+	if t.withdrawFromDNS(v) {
+		t.makeRoom(v) // the last address stays in DNS until another instance has joined
+		return true
+	}
+	return t.handOverClaim(v)
 }
 
 // claimReadWait is how long a leaving member waits for the claim to be read, which is impossible in
@@ -217,16 +219,16 @@ func (t *turn) handOverClaim(v *verdict) bool {
 	return true
 }
 
-// makeRoom is the housekeeping of a leader that cannot leave before others have joined. No instance
+// makeRoom is the housekeeping of a leader that waits to leave. No instance
 // can join while terminated ones are members, hold the upgrade lock, or are most of the claim.
 func (t *turn) makeRoom(v *verdict) {
 	switch u := &t.Cluster.Upgrade; {
-	case u.Known != Yes:
+	case u.Known != Yes || t.Local().Leader != t.Local().MemberID:
 	case u.Lock.Owner == "":
 		if removing := t.removeTerminated(v); removing != "" {
 			v.why = "leader: " + removing
 		}
-		v.needs.Zone = slow
+		atMost(&v.needs.Zone, slow)
 		if t.Claim.Known == Yes && t.Claim.At.After(t.entered) && !t.Claim.Record.Restore.Review && !t.suspectsFork() {
 			t.updateClaim(v)
 		}
