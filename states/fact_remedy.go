@@ -27,6 +27,7 @@ const (
 	RestoreLatest Action = "restore"
 	RestoreBackup Action = "restore_backup"
 	Approve       Action = "approve"
+	Adopt         Action = "adopt"
 	Revive        Action = "revive"
 	Terminate     Action = "terminate"
 	Replace       Action = "replace"
@@ -49,6 +50,7 @@ var instructions = map[Action]string{
 	RestoreLatest: "If no member's data can be repaired, run `etcd-appliance restore --cluster` on INSTANCE.",
 	RestoreBackup: "Run `etcd-appliance restore --cluster FILE` on INSTANCE. Without a backup, start an empty cluster.",
 	Approve:       "Inspect the restored data, and approve it with `etcd-appliance restore --cluster` on INSTANCE.",
+	Adopt:         "Start the other members if you can. To continue with this data instead, delete `appliance.json` beside it on INSTANCE, and restart the daemon.",
 	Revive:        "Run `systemctl restart etcd-appliance` on INSTANCE, or reboot it. Terminate it only if neither helps.",
 	Terminate:     "If you cannot repair INSTANCE, terminate it.",
 	Replace:       "While the other members are healthy, terminate the instance through its group.",
@@ -79,7 +81,7 @@ var actions = map[Code][]Action{
 	DaemonSilent:         {Revive},
 	DataKept:             {ReviewKept, ReviewOld},
 	DataLost:             {Wait},
-	DataSwapped:          {StartMembers, Recover},
+	DataSwapped:          {StartMembers, Recover, Adopt},
 	DataUnreadable:       {Correct, Recover},
 	DatabaseCorrupt:      {Investigate},
 	DatabaseFull:         {FreeSpace},

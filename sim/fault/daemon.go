@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
@@ -139,13 +138,7 @@ func loseRecord(f *Injector, n *world.Node, e plan.Fault) {
 	if e.Size > 0 {
 		f.world.Etcd.Crash(n.ID)
 	}
-	f.world.Etcd.LoseRecord(n.ID, etcdfake.Loss(e.What))
-	// A joining member has no data yet. After an earlier damage, an older server may have run on the data.
-	if ran := cmp.Or(n.Etcd.Ran().MinorOf(), n.Etcd.Process().Inspect().Minor); n.RanBefore.Less(ran) {
-		n.RanBefore = ran
-	}
-	n.RecordDamaged = true
-	n.Daemon.Kill()
+	n.LoseRecord(etcdfake.Loss(e.What))
 }
 
 func drawRecordLoss(_ *Injector, s *plan.Random, e *plan.Fault) bool {

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -217,3 +218,14 @@ func (n *Node) short() string {
 }
 
 func (n *Node) String() string { return fmt.Sprintf("%s (%s)", n.ID, n.Address) }
+
+// LoseRecord deletes or damages the record beside the data, and restarts the daemon.
+func (n *Node) LoseRecord(loss etcdfake.Loss) {
+	n.World.Etcd.LoseRecord(n.ID, loss)
+	// A joining member has no data yet. After an earlier damage, an older server may have run on the data.
+	if ran := cmp.Or(n.Etcd.Ran().MinorOf(), n.Etcd.Process().Inspect().Minor); n.RanBefore.Less(ran) {
+		n.RanBefore = ran
+	}
+	n.RecordDamaged = true
+	n.Daemon.Kill()
+}

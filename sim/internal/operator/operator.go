@@ -28,7 +28,8 @@ const (
 
 // followed are the remedies that he can carry out, the most urgent first.
 var followed = []states.Action{
-	states.Revive, states.Terminate, states.Approve, states.Recover, states.RestoreLatest, states.RestoreBackup, states.CheckOthers, states.Return,
+	states.Revive, states.Terminate, states.Approve, states.Adopt,
+	states.Recover, states.RestoreLatest, states.RestoreBackup, states.CheckOthers, states.Return,
 }
 
 // OnCall is an operator who has been paged.
@@ -133,6 +134,8 @@ func (o *OnCall) follow(a advice) {
 		o.returnOrTerminate(a.Instance)
 	case a.Action == states.Approve:
 		o.run(on, &world.Order{})
+	case a.Action == states.Adopt:
+		on.LoseRecord(etcdfake.Absent)
 	case serves && !a.isConflict: // the other remedies are for a cluster that does not
 	case a.Action == states.Recover, a.Action == states.CheckOthers:
 		o.run(on, &world.Order{Recover: true})
