@@ -43,7 +43,7 @@ func (t *turn) reportKept(v *verdict) {
 		switch d := &a.Directories[i]; {
 		case d.Review.Missing != "":
 			v.report(DataKept, fmt.Sprintf("kept/%s %s: %s", d.Name, d.Review.Missing, adviseDiff(d.Name)))
-		case late && t.needsComparison(d):
+		case (late || d.Kept && !d.Replaced) && t.needsComparison(d): // only suspect data is kept before its review
 			v.report(DataKept, fmt.Sprintf("%s was set aside, and is not compared with the cluster yet: %s", d.Name, adviseDiff(d.Name)))
 		}
 	}
