@@ -65,6 +65,16 @@ func (t *turn) hasLostRestoredData() bool {
 	return t.ranToken == r.Token || slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool { return r.forms(d.Cluster, t.PeerPort) })
 }
 
+// mayRestoreAgain reports whether the archive may replace restored data on which no server starts, and
+// which no member is known to have joined. The claim limits the attempts, because each takes disk space.
+func (t *turn) mayRestoreAgain() bool {
+	r := &t.Claim.Record
+	isAlone := t.Group.Known == Yes && t.Polled.After(t.Process.Exited) && t.silentPeer() == "" && len(t.runningClusters()) == 0
+	isRepeatable := t.inPendingClaim() && r.Token == t.Disk.Token && !r.Restore.Kept && r.Restore.Lost == 0
+	hasFailed := t.Process.Exits >= failedStarts && t.Process.Started.After(t.entered) // earlier servers ran on the data before the restore
+	return t.Disk.isNewlyRestored() && hasFailed && isAlone && isRepeatable
+}
+
 // claimToRestoreAgain returns a claim that restores the lost cluster from its archive, or from its
 // original source if it was never archived. The new token gives the result another cluster ID.
 func (t *turn) claimToRestoreAgain() ClaimRecord {

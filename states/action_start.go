@@ -88,6 +88,11 @@ func (t *turn) runBroken() verdict {
 		v.commands = []Command{SetAsideData{Why: "data cannot be read", Keep: t.disputed || !t.isContinued()}}
 		return v
 	}
+	if t.mayRestoreAgain() {
+		v.why = "the restored data cannot be read: setting it aside and restoring again"
+		v.commands = []Command{SetAsideData{Why: "data cannot be read"}}
+		return v
+	}
 	rests := t.Process.Exits > 1 && t.Now.Sub(t.Process.Exited) < unreadableDelay
 	if t.Disk.State == DiskMember && t.startDue() && !rests {
 		v.commands = []Command{t.restartCommand()}
