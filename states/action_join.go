@@ -25,6 +25,12 @@ func (t *turn) isRemainingVoter() bool {
 	return slices.ContainsFunc(t.Cluster.Remaining, func(m Member) bool { return m.ID == t.Disk.Member && !m.Learner && m.Started() })
 }
 
+// votesInLostCluster reports whether this member is a voter of a cluster whose quorum cannot return. Its
+// daemon may never have seen it serve, and the others may wait for it to recover the cluster.
+func (t *turn) votesInLostCluster() bool {
+	return t.Cluster.Known == No && !t.Local().Learner && t.isRemainingVoter() && t.quorumTerminated()
+}
+
 // recordVote restores the record of a voter that has no quorum. Without it, what may be the last copy
 // would be treated as the data of a learner.
 func (t *turn) recordVote() []Command {

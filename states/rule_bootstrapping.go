@@ -97,6 +97,9 @@ func (t *turn) bootstrapRunning() verdict {
 			return move(Serving, "the cluster is serving")
 		}
 	}
+	if t.votesInLostCluster() {
+		return move(Serving, "the cluster has served, and lost its quorum since")
+	}
 	v := verdict{why: "waiting for a majority of the new members", needs: Needs{Cluster: fast, Group: slow}}
 	t.lookForOthers(&v)
 	return v

@@ -280,7 +280,7 @@ func (t *turn) joinRunning() verdict {
 		v.commands = append(v.commands, StopEtcd{Why: "it missed its publish acknowledgement, which was in the snapshot"})
 	case t.wasDropped() && t.missesRemoval() && (t.isContinued() || t.isOutvoted()): // it may be a voter already
 		return t.stopRemoved()
-	case t.Cluster.Known == No && !local.Learner && t.isRemainingVoter() && t.quorumTerminated(): // the others may wait for it to recover the cluster
+	case t.votesInLostCluster():
 		return move(Serving, "the member became a voter before the quorum was lost")
 	case local.Answers != Yes:
 		v.why = "waiting for etcd to answer"
