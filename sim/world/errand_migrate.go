@@ -41,13 +41,11 @@ func (w *World) Migrate(command string, ended func(*Errand)) *Errand {
 	return e
 }
 
-// migratingPerson tells the checks when the operator has retired old machines that the command has not removed.
+// migratingPerson keeps the writes of old members that no command has removed, so S13 requires their report.
 type migratingPerson struct{ errandPerson }
 
 func (p migratingPerson) Confirm(ctx context.Context, question string) bool {
-	h, confirmed := &p.Node.World.History, p.errandPerson.Confirm(ctx, question)
-	h.Finished = h.Finished || confirmed && strings.HasPrefix(question, "Give up writes")
-	return confirmed
+	return p.errandPerson.Confirm(ctx, question) && (p.Node.World.History.Finished || !strings.HasPrefix(question, "Give up writes"))
 }
 
 // migratingEtcd tells the checks what the command does.

@@ -102,7 +102,7 @@ type History struct {
 	Plans           map[string]*Errand       // the commands that may have changed the claim, by the token of their plan
 	Operated        bool                     // an operator has run a command
 	Committed       bool                     // an operator has committed to a migration, and has not canceled it since
-	Finished        bool                     // migrate finish has removed the last old member, or an operator has given up its writes
+	Finished        bool                     // migrate finish has removed the last old member
 	Archived        []string                 // the objects with events and snapshots, the oldest first
 	Damaged         map[string]time.Duration // when a fault has damaged one of them
 	ArchiveHindered time.Duration            // until when something hindered the writers of the archive: a slow or failed request, or a large database
