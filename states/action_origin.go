@@ -33,7 +33,7 @@ func (t *turn) discoverStray(o origin) verdict {
 		v.why += ": stopping etcd"
 		v.commands = []Command{StopEtcd{Why: o.label(t)}}
 	case o == swapped && t.runsListed() && len(t.Cluster.Members) == 1: // it was forced too, so no member may be left to replace it
-		v.why += ": keeping etcd running, which serves as a cluster of its own"
+		v.why += ": keeping etcd running, which serves as a separate cluster"
 		v.advise(o.code(), v.why, Remedy{Adopt, t.Self.ID})
 	case t.Process.Running == Yes: // it was started by hand, or by a daemon without this check, and the quorum may depend on it
 		v.why += ": keeping etcd running, because the other members have no quorum without it"

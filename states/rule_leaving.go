@@ -223,7 +223,7 @@ func (t *turn) handOverClaim(v *verdict) bool {
 // can join while terminated ones are members, hold the upgrade lock, or are most of the claim.
 func (t *turn) makeRoom(v *verdict) {
 	switch u := &t.Cluster.Upgrade; {
-	case u.Known != Yes || t.Local().Leader != t.Local().MemberID:
+	case u.Known != Yes || !t.Local().leads():
 	case u.Lock.Owner == "":
 		if removing := t.removeTerminated(v); removing != "" {
 			v.why = "leader: " + removing
