@@ -94,13 +94,13 @@ const (
 )
 
 func drawRepair(f *Injector, s *plan.Random, e *plan.Fault) bool {
-	e.Size = s.Below(60)
+	e.Size = max(0, s.Below(90)-30) // in a third of the cases, the member has all writes
 	return oneOf(forceOne, forceOne, forceWipe, forceTwo, forceAfterEnd, restoreOne)(f, s, e)
 }
 
 // repairByHand is a quorum loss, and an operator who repairs it with etcd's own tools. The instance
-// that is left was cut off for some seconds before, so it lacks the last writes. The others come
-// back when the fault ends, unless they are terminated.
+// that is left was cut off for Size seconds before, and lacks the writes of that time. The others
+// come back when the fault ends, unless they are terminated.
 func repairByHand(f *Injector, n *world.Node, e plan.Fault) {
 	others := slices.DeleteFunc(f.world.Running(), func(other *world.Node) bool { return other == n })
 	if len(others) < 2 || !f.keepsQuorumLater(n) || !f.begin(nil, e, nil) {

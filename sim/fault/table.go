@@ -118,7 +118,7 @@ func init() {
 		{name: "wrong volume", at: onEtcd, does: "the data of another instance is on the disk", share: 0.1, rate: rare, draw: drawVolume, happen: wrongVolume},
 		{name: "forced apart", at: onEtcd, does: "an operator opens the data once with --force-new-cluster, on other ports, and starts the daemon again", share: 0.03, rate: rare, happen: byHand(ForceApart)},
 		{name: "forced", at: onEtcd, does: "somebody starts the server with --force-new-cluster: it is a cluster of its own, and tells the others that they were removed", share: 0.05, rate: rare, happen: byHand(Force)},
-		{name: "repair by hand", at: onEtcd, does: "the quorum is lost, and an operator forces one or two members that lack the last writes, or restores a snapshot", share: 0.1, rate: rare, least: time.Minute, most: 15 * time.Minute, draw: drawRepair, happen: repairByHand},
+		{name: "repair by hand", at: onEtcd, does: "the quorum is lost, and an operator forces one or two members that may lack the last writes, or restores a snapshot", share: 0.15, rate: rare, least: time.Minute, most: 15 * time.Minute, draw: drawRepair, happen: repairByHand},
 		{name: "data restored", at: onEtcd, does: "somebody restores an old snapshot into the data directory, with the IDs of the member", share: 0.05, rate: rare, happen: byHand(RestoreData)},
 		{name: "data copied", at: onEtcd, does: "somebody copies the data directory of another member, without the record beside it", share: 0.05, rate: rare, draw: drawOther, happen: copyByHand},
 		{name: "data put back", at: onEtcd, does: "somebody puts back the data directory that the member had before it joined again", share: 0.1, rate: common, happen: byHand(PutBack), needs: []plan.Kind{"member removed by hand"}},
