@@ -89,8 +89,13 @@ func (e *Effects) executeLane(l states.Lane, commands []states.Command) {
 
 // kind returns the name of a command without its details: "add member".
 func kind(c states.Command) string {
-	if _, ok := c.(states.PublishDNS); ok {
+	switch c.(type) {
+	case states.PublishDNS:
 		return states.PublishDNSFailure
+	case states.CreateClaim:
+		return states.CreateClaimFailure
+	case states.UpdateClaim:
+		return states.UpdateClaimFailure
 	}
 	name := fmt.Sprintf("%T", c)[len("states."):]
 	return strings.ToLower(innerCapital.ReplaceAllString(name, "$1 $2"))

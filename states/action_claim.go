@@ -31,7 +31,7 @@ func (t *turn) updateClaim(v *verdict) {
 	case len(want.Members) == 0: // a list without the leader itself is an invalid answer
 	case c.Exists == No:
 		v.commands = append(v.commands, CreateClaim{Record: want})
-		v.needs.Zone = medium
+		v.needs.Zone = paceAfter(t.failsFor(CreateClaimFailure))
 	case !ours && t.claimPrecedesApproval():
 		text := "an earlier claim was put back before the restored data was approved, so DNS is not updated: run etcd-appliance restore --cluster"
 		v.advise(ClaimConflict, text, Remedy{RestoreLatest, t.Self.ID})
@@ -41,7 +41,7 @@ func (t *turn) updateClaim(v *verdict) {
 		v.needs.Zone = slow
 	case !c.Record.Equal(&want):
 		v.commands = append(v.commands, UpdateClaim{Old: c.Record, New: want})
-		v.needs.Zone = medium
+		v.needs.Zone = paceAfter(t.failsFor(UpdateClaimFailure))
 	}
 }
 

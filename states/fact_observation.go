@@ -55,8 +55,12 @@ type Failure struct {
 	Passes bool      // this error ends without an operator
 }
 
-// PublishDNSFailure is the What of the [Failure] of a [PublishDNS] command. A rule depends on it.
-const PublishDNSFailure = "publish DNS"
+// The What of the [Failure] of those commands whose failure a rule depends on.
+const (
+	PublishDNSFailure  = "publish DNS"
+	CreateClaimFailure = "create claim"
+	UpdateClaimFailure = "update claim"
+)
 
 // Self identifies this instance. The source is the instance metadata service. While that does not answer, it is the
 // record beside the data directory, if that record was provably written by this instance ([Disk.Own]). Member names are

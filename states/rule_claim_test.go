@@ -1,6 +1,9 @@
 package states
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // i-e has lost its disk, and the leader was terminated before it could close the claim.
 func TestUnlistSelfInClaim_ClosesClaimOfClusterThatHasFormed(t *testing.T) {
@@ -83,6 +86,21 @@ func TestUnlistSelfInClaim_LastMemberNamesOlderInstance(t *testing.T) {
 		}
 		if named != c.want {
 			t.Errorf("i-b %s: the claim names %q, want %q", c.what, named, c.want)
+		}
+	}
+}
+
+func TestClaim_IsReadLessOftenWhileWritesFail(t *testing.T) {
+	for what, claim := range map[string]string{
+		CreateClaimFailure: "claim absent",
+		UpdateClaimFailure: "claim formed 7 releaseetcd-i-a-1: i-a, i-b",
+	} {
+		for lasted, want := range map[time.Duration]time.Duration{time.Second: medium, time.Minute: slow} {
+			c := leader(t, claim)
+			c.o.Failures = []Failure{{What: what, Since: c.o.Now.Add(-lasted), At: c.o.Now}}
+			if d := c.decide(t); d.Needs.Zone != want {
+				t.Errorf("%s has failed for %s: reads every %s, want %s", what, lasted, d.Needs.Zone, want)
+			}
 		}
 	}
 }

@@ -319,6 +319,8 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 		return false
 	case read:
 		v.why, v.withdrawal.seen = "instance is being terminated: withdrawing its address from DNS", true
+		// This can take an hour, and Route53 allows the whole account five requests per second.
+		v.needs.Zone = min(paceAfter(t.Now.Sub(t.entered)), slow)
 		t.updateDNS(v)
 	default:
 		v.why, v.needs.Zone = "instance is being terminated: reading DNS, to withdraw its address", fast
