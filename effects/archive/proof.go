@@ -213,8 +213,8 @@ func (t *trail) lastChanges(until int64) (names []string, last map[string]*mvccp
 	return names, last
 }
 
-// sameKeys compares the keys that were changed last before a revision, and returns the newest
-// revision among those that the cluster has unchanged, or 0. The others were changed since.
+// sameKeys compares the keys that were changed last before a revision. It returns up to which revision
+// the unchanged ones show a common history, or 0.
 func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int64, err error) {
 	names, last := t.lastChanges(until)
 	if len(names) == 0 {
@@ -229,8 +229,14 @@ func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int6
 		case kv.GetModRevision() > until:
 		case proto.Equal(digest(kv), last[string(kv.GetKey())]):
 			same = max(same, kv.GetModRevision())
+			delete(last, string(kv.GetKey()))
 		default:
 			err = fmt.Errorf("%w: the key %q differs", errDiverged, kv.GetKey())
+		}
+	}
+	for _, kv := range last {
+		if kv.GetModRevision() == same { // two histories can agree in a part of a transaction
+			return same - 1, err
 		}
 	}
 	return same, err
