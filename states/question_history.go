@@ -219,7 +219,7 @@ func (t *turn) hasLostVoters() bool {
 // member list. If any of them is outside, it may have partners that an old list lacks. One that the group
 // has marked unhealthy does not count for that: it is terminated only after its replacement has joined.
 func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
-	if t.mayBeElsewhere(voters) {
+	if t.mayBeElsewhere(voters) || t.mayHaveShrunkElsewhere(voters) {
 		return true
 	}
 	group := t.groupVoters()
@@ -234,6 +234,16 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 	}
 	outside := func(v Voter) bool { in, _ := t.Group.Instance(v.Instance); return !in.Unhealthy && t.isElsewhere(v) }
 	return slices.ContainsFunc(voters, outside) && (t.Group.Known != Yes || t.mayBeElsewhere(group))
+}
+
+// mayHaveShrunkElsewhere reports whether the voters outside the member list are a quorum if they have
+// removed the terminated ones. One that waits for its replacement does not count.
+func (t *turn) mayHaveShrunkElsewhere(voters VoterSet) bool {
+	remaining := slices.DeleteFunc(slices.Clone(voters), func(v Voter) bool { return t.Group.gone(v.Instance) != "" })
+	return remaining.IsQuorum(func(v Voter) bool {
+		in, _ := t.Group.Instance(v.Instance)
+		return (in.Leaving || !in.Unhealthy) && t.isElsewhere(v)
+	})
 }
 
 // mayJoinFork reports whether the cluster may be outside the member list that a new instance has found.
