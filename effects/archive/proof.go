@@ -234,7 +234,7 @@ func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int6
 			err = fmt.Errorf("%w: the key %q differs", errDiverged, kv.GetKey())
 		}
 	}
-	for _, kv := range last {
+	for _, kv := range last { // in any order: each gives the same result
 		if kv.GetModRevision() == same { // two histories can agree in a part of a transaction
 			return same - 1, err
 		}
