@@ -353,7 +353,7 @@ func (e *event) commandsNear(moment time.Time) string {
 
 // losesAll measures from the moment at which Route53 shows the restored cluster.
 func (e *event) losesAll() {
-	e.startPostgres(time.Minute, "pg1", "pg2") // the primary steps down without etcd, and either node can win the key
+	e.startPostgres(time.Minute, "pg1", "pg2") // the primary can step down without etcd, and either node can win the key
 	e.startAPIServer(time.Minute)
 	e.startExamples(30*time.Second, 30*time.Second)
 	e.must(e.Archived(e.ctx))

@@ -41,7 +41,7 @@ type kubernetes struct {
 	server  string
 	url     string // of the ConfigMaps
 	restart func()
-	stop    func()
+	stop    func() string
 
 	mu      sync.Mutex
 	written int

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -132,8 +133,8 @@ func (n *neighbour) run(script string) string {
 	return string(out)
 }
 
-// start starts a program that runs until the test ends, or until stop.
-func (n *neighbour) start(name, script string) (stop func()) {
+// start starts a program that runs until the test ends, or until stop, which returns its output.
+func (n *neighbour) start(name, script string) (stop func() string) {
 	n.t.Helper()
 	var log bytes.Buffer // with a pipe, Wait returns only when all its processes have exited
 	cmd := n.shell(script)
@@ -141,11 +142,10 @@ func (n *neighbour) start(name, script string) (stop func()) {
 	if err := cmd.Start(); err != nil {
 		n.t.Fatal(err)
 	}
-	stop = sync.OnceFunc(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+	stop = sync.OnceValue(func() string { _ = cmd.Process.Kill(); _ = cmd.Wait(); return log.String() })
 	n.t.Cleanup(func() {
-		stop()
-		if text := log.Bytes(); n.t.Failed() {
-			n.t.Logf("%s:\n%s", name, text[max(0, len(text)-2000):])
+		if text := stop(); n.t.Failed() {
+			n.t.Logf("%s:\n%s", name, text[max(0, len(text)-20000):])
 		}
 	})
 	return stop
@@ -349,10 +349,33 @@ func (n *neighbour) startPatroni(config string) map[string]string {
 		nodes[name] = api
 		n.write(name+".yml", fmt.Sprintf(config, name, api, postgres, n.dir, binaries[len(binaries)-1])+n.blocks[1])
 		n.run("install -d -o postgres -m 0700 " + name)
-		n.start(name, "HOME=$PWD/"+name+" exec setpriv --pdeathsig keep --reuid=postgres --regid=postgres --clear-groups patroni "+name+".yml")
+		stop := n.start(name, "node="+name+patroniService)
+		t.Cleanup(func() { usedOnlyPublishedMembers(t, name, stop()) })
 		eventually(ctx, t, func() error { return patroniIs(ctx, api, map[string]string{"pg1": "primary", "pg2": "replica"}[name]) })
 	}
 	return nodes
+}
+
+// patroniService restarts Patroni at startup, as the page says: it asks only one member for its version, and pinClients blocks two of
+// three. A node that exits once it has data stays down.
+const patroniService = `
+for _ in $(seq 50); do
+	HOME=$PWD/$node setpriv --reuid=postgres --regid=postgres --clear-groups patroni $node.yml || [ ! -e $node/data ]
+done`
+
+// usedOnlyPublishedMembers checks the log of a Patroni node. SRV records have names, and etcd's member list has IP addresses. That list
+// includes learners, which refuse to renew a lease: a primary that happens to select one steps down.
+func usedOnlyPublishedMembers(t *testing.T, node, log string) {
+	t.Helper()
+	selected := regexp.MustCompile(`Selected new etcd server https://(\S+):\d+`).FindAllStringSubmatch(log, -1)
+	if len(selected) == 0 {
+		t.Errorf("%s has logged no etcd server", node)
+	}
+	for _, match := range selected {
+		if net.ParseIP(match[1]) != nil {
+			t.Errorf("%s took %s from the member list, not from DNS", node, match[1])
+		}
+	}
 }
 
 // patroniConfig is the part of the configuration that has nothing to do with etcd. The waits are as short as Patroni permits.
