@@ -360,7 +360,8 @@ func (n *neighbour) startPatroni(config string) map[string]string {
 // three. A node that exits once it has data stays down.
 const patroniService = `
 for _ in $(seq 50); do
-	HOME=$PWD/$node setpriv --reuid=postgres --regid=postgres --clear-groups patroni $node.yml || [ ! -e $node/data ]
+	HOME=$PWD/$node setpriv --reuid=postgres --regid=postgres --clear-groups patroni $node.yml || true
+	[ ! -e $node/data ] || exit
 done`
 
 // usedOnlyPublishedMembers checks the log of a Patroni node. SRV records have names, and etcd's member list has IP addresses. That list
