@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -235,10 +236,23 @@ func (e *event) startAPIServer(limit time.Duration) {
 	})
 }
 
-// startPostgres measures for how long none of these nodes is the primary, with Patroni's default timeouts.
+// startPostgres measures for how long none of these nodes is the primary, with Patroni's default timeouts. Call it
+// before any other client starts: it lifts the pin, because Patroni exits at startup if its first server is unreachable.
 func (e *event) startPostgres(limit time.Duration, primaries ...string) {
 	e.follow("Patroni")
+	e.unpin()
 	nodes := e.startPatroni(strings.Replace(patroniConfig, "ttl: 20, loop_wait: 2, retry_timeout: 5, ", "", 1))
+	e.unpin = pinClients(e.t, e.leader)
+	for node := range nodes {
+		eventually(e.ctx, e.t, func() error {
+			selected := e.selectedBy(node)
+			addresses, err := net.DefaultResolver.LookupHost(e.ctx, selected[len(selected)-1])
+			if err == nil && addresses[0] != e.leader.Address {
+				err = fmt.Errorf("%s uses %s, not the leader %s", node, addresses, e.leader.Address)
+			}
+			return err
+		})
+	}
 	e.repeat(e.add("Patroni", false, limit), func(ctx context.Context) (err error) {
 		for _, node := range primaries {
 			if err = patroniIs(ctx, nodes[node], "primary"); err == nil {

@@ -67,7 +67,7 @@ func TestClients(t *testing.T) {
 			e := &event{neighbour: besideCluster(ctx, t, r, resolverAddress), dns: late}
 			e.examples = examples
 			e.prepare()
-			defer e.unpin()
+			defer func() { e.unpin() }() // startPostgres replaces it
 			c.happen(e)
 		})
 	}

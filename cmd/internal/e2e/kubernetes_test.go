@@ -41,7 +41,7 @@ type kubernetes struct {
 	server  string
 	url     string // of the ConfigMaps
 	restart func()
-	stop    func() string
+	stop    func()
 
 	mu      sync.Mutex
 	written int

@@ -133,8 +133,8 @@ func (n *neighbour) run(script string) string {
 	return string(out)
 }
 
-// start starts a program that runs until the test ends, or until stop, which returns its output.
-func (n *neighbour) start(name, script string) (stop func() string) {
+// start starts a program that runs until the test ends, or until stop.
+func (n *neighbour) start(name, script string) (stop func()) {
 	n.t.Helper()
 	var log bytes.Buffer // with a pipe, Wait returns only when all its processes have exited
 	cmd := n.shell(script)
@@ -142,9 +142,10 @@ func (n *neighbour) start(name, script string) (stop func() string) {
 	if err := cmd.Start(); err != nil {
 		n.t.Fatal(err)
 	}
-	stop = sync.OnceValue(func() string { _ = cmd.Process.Kill(); _ = cmd.Wait(); return log.String() })
+	stop = sync.OnceFunc(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	n.t.Cleanup(func() {
-		if text := stop(); n.t.Failed() {
+		stop()
+		if text := log.Bytes(); n.t.Failed() {
 			n.t.Logf("%s:\n%s", name, text[max(0, len(text)-20000):])
 		}
 	})
@@ -349,32 +350,36 @@ func (n *neighbour) startPatroni(config string) map[string]string {
 		nodes[name] = api
 		n.write(name+".yml", fmt.Sprintf(config, name, api, postgres, n.dir, binaries[len(binaries)-1])+n.blocks[1])
 		n.run("install -d -o postgres -m 0700 " + name)
-		stop := n.start(name, "node="+name+patroniService)
-		t.Cleanup(func() { usedOnlyPublishedMembers(t, name, stop()) })
+		n.start(name, fmt.Sprintf("HOME=$PWD/%[1]s setpriv --reuid=postgres --regid=postgres --clear-groups patroni %[1]s.yml 2>&1 | tee %[1]s.log", name))
+		t.Cleanup(func() { n.usedOnlyPublishedMembers(name) })
 		eventually(ctx, t, func() error { return patroniIs(ctx, api, map[string]string{"pg1": "primary", "pg2": "replica"}[name]) })
 	}
 	return nodes
 }
 
-// patroniService restarts Patroni at startup, as the page says: it asks only one member for its version, and pinClients blocks two of
-// three. A node that exits once it has data stays down.
-const patroniService = `
-for _ in $(seq 50); do
-	HOME=$PWD/$node setpriv --reuid=postgres --regid=postgres --clear-groups patroni $node.yml || true
-	[ ! -e $node/data ] || exit
-done`
+// selectedBy returns the etcd servers that a Patroni node has used so far, in order. There is at least one.
+func (n *neighbour) selectedBy(node string) (hosts []string) {
+	n.t.Helper()
+	log, err := os.ReadFile(filepath.Join(n.dir, node+".log"))
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile(`Selected new etcd server https://(\S+):\d+`).FindAllSubmatch(log, -1) {
+		hosts = append(hosts, string(match[1]))
+	}
+	if len(hosts) == 0 {
+		n.t.Fatalf("%s has logged no etcd server", node)
+	}
+	return hosts
+}
 
 // usedOnlyPublishedMembers checks the log of a Patroni node. SRV records have names, and etcd's member list has IP addresses. That list
 // includes learners, which refuse to renew a lease: a primary that happens to select one steps down.
-func usedOnlyPublishedMembers(t *testing.T, node, log string) {
-	t.Helper()
-	selected := regexp.MustCompile(`Selected new etcd server https://(\S+):\d+`).FindAllStringSubmatch(log, -1)
-	if len(selected) == 0 {
-		t.Errorf("%s has logged no etcd server", node)
-	}
-	for _, match := range selected {
-		if net.ParseIP(match[1]) != nil {
-			t.Errorf("%s took %s from the member list, not from DNS", node, match[1])
+func (n *neighbour) usedOnlyPublishedMembers(node string) {
+	n.t.Helper()
+	for _, host := range n.selectedBy(node) {
+		if net.ParseIP(host) != nil {
+			n.t.Errorf("%s took %s from the member list, not from DNS", node, host)
 		}
 	}
 }
