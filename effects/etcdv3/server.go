@@ -34,6 +34,10 @@ const (
 	pingTimeout = 3 * time.Second
 )
 
+// handshakeTimeout is how long a connection may take to become usable, also after the read that needed it has timed out. On a busy
+// machine TLS can take longer than a read, and gRPC starts again from nothing after each timeout, which adds to the load.
+const handshakeTimeout = 5 * time.Second
+
 // server is the client of one server.
 type server struct {
 	*clientv3.Client
@@ -64,12 +68,16 @@ func open(endpoint string, config Config) (*server, error) {
 		DialKeepAliveTimeout: pingTimeout,
 		MaxUnaryRetries:      1, // attempts in all
 		DialOptions: []grpc.DialOption{
-			grpc.WithContextDialer(s.dial),
+			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+				ctx, cancel := context.WithTimeout(ctx, config.Attempt) // TCP needs only the kernel, and a dead host must fail fast
+				defer cancel()
+				return s.dial(ctx, address)
+			}),
 			grpc.WithChainUnaryInterceptor(failFast),
 			grpc.WithStaticConnWindowSize(64 << 10), // answers are small; otherwise gRPC pings the server after each, to measure the connection
 			grpc.WithConnectParams(grpc.ConnectParams{
 				Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: config.Reconnect},
-				MinConnectTimeout: config.Attempt,
+				MinConnectTimeout: max(config.Attempt, handshakeTimeout),
 			}),
 		},
 	})
