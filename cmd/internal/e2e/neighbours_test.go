@@ -397,7 +397,7 @@ postgresql:
   connect_address: "%[3]s"
   data_dir: %[4]s/%[1]s/data
   bin_dir: %[5]s
-  parameters: {unix_socket_directories: "%[4]s/%[1]s"}
+  parameters: {unix_socket_directories: "%[4]s/%[1]s", dynamic_shared_memory_type: mmap} # a killed server would leave files in /dev/shm
   authentication: {superuser: {username: postgres}, replication: {username: replicator}}
 `
 
