@@ -138,6 +138,19 @@ func (c *archivedCluster) on(in *clusterview.Instance, args ...string) *exec.Cmd
 	return cmd
 }
 
+// loseAll destroys every instance, and changes the claim while no daemon runs. An old leader would
+// correct the change, and a new instance could act before it.
+func (c *archivedCluster) loseAll(v *clusterview.View, changeClaim func()) {
+	c.t.Helper()
+	for _, in := range v.InService() {
+		if err := c.Freeze(in.ID); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	changeClaim()
+	destroy(c.ctx, c.t, c.Rig, v.InService()...)
+}
+
 func TestRestore_AfterTotalLoss(t *testing.T) {
 	rarely(t)
 	t.Parallel()
@@ -154,8 +167,7 @@ func TestRestore_AfterTotalLoss(t *testing.T) {
 		}
 		claim := c.exportClaim()
 		begin := time.Now()
-		destroy(ctx, t, c.Rig, lost.InService()...)
-		putBack(types.ChangeActionUpsert)
+		c.loseAll(lost, func() { putBack(types.ChangeActionUpsert) })
 		putBack = claim
 		c.another(lost)
 		c.expect(0, 100*from+100)
@@ -177,8 +189,7 @@ func TestRestore_AfterTotalLossWithoutClaim(t *testing.T) {
 	if _, err := c.WaitDNS(ctx, 3); err != nil {
 		t.Fatal(err)
 	}
-	c.exportClaim()(types.ChangeActionDelete)
-	destroy(ctx, t, c.Rig, lost.InService()...)
+	c.loseAll(lost, func() { c.exportClaim()(types.ChangeActionDelete) })
 	var next clusterview.Instance
 	eventually(ctx, t, func() error {
 		for _, in := range launching(c.Look(ctx)) {
