@@ -292,9 +292,10 @@ func (s *session) stalled() bool {
 const prompt = time.Second
 
 // caughtUp is called when the watch has delivered what the cluster had when it was asked. If that
-// took long, what the cluster has written meanwhile is late too.
+// took long, what the cluster has written meanwhile is late too. If the response came in a later
+// second than the question, the last revision has no exact moment until the cluster is asked again.
 func (s *session) caughtUp(ctx context.Context) error {
-	if s.Clock.Now().Sub(s.asked) < prompt {
+	if s.Clock.Now().Sub(s.asked) < prompt && s.asked.Unix() == s.told.Unix() {
 		return nil
 	}
 	return s.ask(ctx)
@@ -306,6 +307,9 @@ func (s *session) ask(ctx context.Context) error {
 	state, err := s.Etcd.State(ctx)
 	if err != nil {
 		return fmt.Errorf("read the state of the cluster: %w", err)
+	}
+	if s.pending != nil && s.pending.last == state.Revision { // nothing has followed it
+		s.pending.complete = asked.Unix()
 	}
 	s.expect(state.Revision, asked, s.Clock.Now())
 	return nil

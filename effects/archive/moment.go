@@ -87,13 +87,23 @@ func (p *Plan) prove(ctx context.Context, snapshots []Snapshot, at time.Time, co
 		p.Gap = false // it comes later
 		return nil
 	}
-	if !e.After.IsZero() { // the next revisions may be late too
-		later := (*InexactError)(nil)
-		if _, err := newPlan(ctx, p.Store, Target{Folder: p.Folder, Time: e.After}, false); errors.As(err, &later) {
-			e.After = later.After
-		}
-	}
 	return e
+}
+
+// widen moves Before and After outwards until they can be restored: the revisions on both sides may
+// have been received late too.
+func (e *InexactError) widen(ctx context.Context, store Store) {
+	var next *InexactError
+	isInexact := func(moment time.Time) bool {
+		_, err := newPlan(ctx, store, Target{Folder: e.folder, Time: moment}, false)
+		return errors.As(err, &next)
+	}
+	for isInexact(e.Before) {
+		e.Before = next.Before
+	}
+	for !e.After.IsZero() && isInexact(e.After) {
+		e.After = next.After
+	}
 }
 
 // A writer archives every few seconds.

@@ -261,3 +261,59 @@ func TestWriter_ArchivesWhatWaitedForStoreWhenClusterIsLost(t *testing.T) {
 		}
 	})
 }
+
+// slowState is a cluster that takes time to report its state.
+type slowState struct {
+	vanishing
+	late   time.Duration
+	isLost bool // as soon as its last revision is watched
+}
+
+func (e *slowState) State(ctx context.Context) (State, error) {
+	state, err := e.vanishing.State(ctx)
+	time.Sleep(e.late)
+	return state, err
+}
+
+func (e *slowState) Watch(ctx context.Context, revision int64) (Watch, error) {
+	e.gone.Store(e.isLost && revision == e.revision())
+	return e.vanishing.Watch(ctx, revision)
+}
+
+// The last revision was written while no writer ran. It has an exact moment only if the cluster
+// confirms afterwards that nothing has followed it.
+func TestPlan_SuggestsLastExactMoment(t *testing.T) {
+	for name, c := range map[string]struct {
+		late   time.Duration
+		isLost bool
+		want   int64
+	}{
+		"the response comes in the next second": {990 * time.Millisecond, false, 3},
+		"the response takes seconds":            {3 * time.Second, false, 3},
+		"the cluster is lost":                   {3 * time.Second, true, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.write(1, 0)
+				_, stop := b.run()
+				time.Sleep(time.Minute)
+				stop()
+				b.write(1, time.Minute+900*time.Millisecond)
+				etcd := &slowState{vanishing: vanishing{fakeEtcd: b.etcd}, late: c.late, isLost: c.isLost}
+				_, stop = b.run(func(c *Config) { c.Etcd = etcd })
+				time.Sleep(time.Minute)
+				stop()
+				if p, err := NewPlan(b.Context(), b.store, Target{}); err != nil || p.Revision != 3 {
+					b.Fatalf("the last revision is not archived: plan %+v, error %v", p, err)
+				}
+				inexact := (*InexactError)(nil)
+				if _, err := NewPlan(b.Context(), b.store, Target{Time: time.Now()}); !errors.As(err, &inexact) {
+					b.Fatalf("a moment after the end of the archive: error %v", err)
+				}
+				if p, err := NewPlan(b.Context(), b.store, Target{Time: inexact.Before}); err != nil || p.Revision != c.want {
+					b.Errorf("%v, but then: plan %+v, error %v; want revision %d", inexact, p, err, c.want)
+				}
+			})
+		})
+	}
+}

@@ -198,12 +198,16 @@ func NewPlan(ctx context.Context, store Store, target Target) (*Plan, error) {
 		p.elsewhere, err = lacksElsewhere(ctx, store, p.Folder, target.Cluster)
 	}
 	inexact := (*InexactError)(nil)
-	if target.Live == nil || !errors.As(err, &inexact) || !inexact.end {
-		return p, err
+	var failed error
+	if target.Live != nil && errors.As(err, &inexact) && inexact.end {
+		target.Folder = inexact.folder
+		failed = awaitArchived(ctx, store, target.Live, target.Folder)
+		p, err = newPlan(ctx, store, target, failed == nil)
 	}
-	target.Folder = inexact.folder
-	failed := awaitArchived(ctx, store, target.Live, target.Folder)
-	if p, err = newPlan(ctx, store, target, failed == nil); err != nil && failed != nil {
+	if errors.As(err, &inexact) {
+		inexact.widen(ctx, store)
+	}
+	if err != nil && failed != nil {
 		err = fmt.Errorf("%w; %s", err, failed.Error()) // the remedy is that of the first
 	}
 	return p, err
