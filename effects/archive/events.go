@@ -291,14 +291,19 @@ func (s *session) stalled() bool {
 // prompt is how late a watch may deliver a revision that counts as written when it was received.
 const prompt = time.Second
 
-// caughtUp is called when the watch has delivered what the cluster had when it was asked. If that
-// took long, what the cluster has written meanwhile is late too. If the response came in a later
-// second than the question, the last revision has no exact moment until the cluster is asked again.
+// caughtUp is called when the watch has delivered what the cluster had when it was asked.
 func (s *session) caughtUp(ctx context.Context) error {
-	if s.Clock.Now().Sub(s.asked) < prompt && s.asked.Unix() == s.told.Unix() {
+	if s.wasPrompt() {
 		return nil
 	}
 	return s.ask(ctx)
+}
+
+// wasPrompt reports whether the writer has caught up at once. If that took long, what the cluster has
+// written meanwhile is late too. If the response came in a later second than the question, the last
+// revision has no exact moment until the cluster is asked again.
+func (s *session) wasPrompt() bool {
+	return s.Clock.Now().Sub(s.asked) < prompt && s.asked.Unix() == s.told.Unix()
 }
 
 // ask notes what the cluster has now.
@@ -346,8 +351,10 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 		return err
 	}
 	// The cluster is asked only after these events are kept: it may be lost by now.
-	if newest := list[len(list)-1].GetKv().GetModRevision(); newest > s.began && (s.delayed || s.late(now)) {
-		s.expect(newest, time.Unix(s.complete(), 0), now)
+	newest := list[len(list)-1].GetKv().GetModRevision()
+	restIsLate := func() { s.expect(newest, time.Unix(s.complete(), 0), now) }
+	if newest > s.began && (s.delayed || s.late(now)) {
+		restIsLate()
 	}
 	for len(list) > 0 {
 		revision, n := list[0].GetKv().GetModRevision(), oneRevision(list)
@@ -380,14 +387,15 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 			s.compare = ""
 			s.become(streaming)
 		}
-		if revision == s.began {
-			if err := s.caughtUp(ctx); err != nil {
-				return err
-			}
+		if revision == s.began && revision < newest && !s.wasPrompt() {
+			restIsLate()
 		}
 		list = list[n:]
 	}
 	clear(s.ttls)
+	if newest == s.began {
+		return s.caughtUp(ctx)
+	}
 	return nil
 }
 

@@ -317,3 +317,46 @@ func TestPlan_SuggestsLastExactMoment(t *testing.T) {
 		})
 	}
 }
+
+// lastWrites is a cluster that gets writes while a watch from a revision is opened, and is lost after it has sent them.
+type lastWrites struct {
+	vanishing
+	from  int64
+	write func()
+}
+
+func (e *lastWrites) Watch(ctx context.Context, revision int64) (Watch, error) {
+	time.Sleep(time.Millisecond) // the goroutine of the snapshots asks first, or it would tell the writer of these writes
+	if revision == e.from && !e.gone.Swap(true) {
+		e.write()
+	}
+	return e.vanishing.Watch(ctx, revision)
+}
+
+// One response has the revisions that the writer catches up on, and later ones.
+func TestWriter_ArchivesWholeResponseWhenClusterIsLost(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		var known commits
+		write := func() {
+			for range 3 {
+				known = append(known, time.Now())
+				b.write(1, 2*time.Second)
+			}
+		}
+		write()
+		_, stop := b.run()
+		time.Sleep(time.Minute)
+		stop()
+		began := time.Now()
+		write()
+		_, stop = b.run(func(c *Config) { c.Etcd = &lastWrites{vanishing{fakeEtcd: b.etcd}, 5, write} })
+		time.Sleep(time.Minute)
+		stop()
+		if p, err := NewPlan(b.Context(), b.store, Target{}); err != nil || p.Revision != 10 {
+			b.Fatalf("the cluster had revision 10: plan %+v, error %v", p, err)
+		}
+		for moment := began; moment.Before(time.Now()); moment = moment.Add(time.Second) {
+			b.shows(known, Target{Time: moment})
+		}
+	})
+}
