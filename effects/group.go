@@ -29,6 +29,8 @@ type groupQuery struct {
 	others   []Region
 	hooksDue bool // look for lifecycle hooks that the group lacks
 
+	longestPause time.Duration // of a region that fails
+
 	group   *asgtypes.AutoScalingGroup // of this region, as last described
 	regions []regionSeen               // this one, then the others
 	cluster string                     // name of the cluster
@@ -50,7 +52,7 @@ func (e *Effects) askGroup() task {
 	}
 	q := &groupQuery{
 		Options: &e.Options, at: e.Now(), name: e.groupName, self: e.facts.Self.ID, keys: e.memberKeys(), others: e.otherRegions,
-		group: e.home, regions: slices.Clone(e.regions),
+		group: e.home, regions: slices.Clone(e.regions), longestPause: e.longestPause(),
 	}
 	q.hooksDue = e.wide && q.at.Sub(e.hooksAsked) >= hooksInterval
 	return func(ctx context.Context) (func(), error) {

@@ -186,6 +186,39 @@ func TestRefresh_BacksOffAfterFailures(t *testing.T) {
 	}
 }
 
+// A member that is down may wait for the group or the claim, and the cluster has a voter less meanwhile.
+func TestRefresh_PausesLessWhileMemberIsDown(t *testing.T) {
+	for name, c := range map[string]struct {
+		rig           func(*testing.T, func(*rig, *Options)) *rig
+		service, call string
+		running       states.Fact
+		want          time.Duration
+	}{
+		"group":           {newRig, "autoscaling", groupCall, states.No, 20 * time.Second},
+		"regions":         {spanning, "autoscaling", groupCall, states.No, 20 * time.Second},
+		"claim":           {newRig, "route53", "ListResourceRecordSets", states.No, 20 * time.Second},
+		"the server runs": {newRig, "autoscaling", groupCall, states.Yes, 30 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := c.rig(t, nil)
+			r.disk.state.State, r.process.state.Running = states.DiskMember, c.running
+			r.know()
+			r.failing(c.service)
+			last, longest := r.now, time.Duration(0)
+			for range 180 {
+				longest = max(longest, r.now.Sub(last))
+				if r.asked(c.call, func() { r.turn(states.Needs{Group: time.Second, Zone: time.Second}) }) > 0 {
+					last = r.now
+				}
+				r.pass(time.Second)
+			}
+			if longest != c.want {
+				t.Errorf("the longest pause is %v, want %v", longest, c.want)
+			}
+		})
+	}
+}
+
 // If an error passed for an answer, there would be no pause, and decisions would use incomplete facts.
 func TestSources_ReturnEveryError(t *testing.T) {
 	action := func(name string) func(awsfake.Call) bool {

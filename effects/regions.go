@@ -28,12 +28,12 @@ type regionSeen struct {
 
 	failed   error     // of the last request; nil if it succeeded
 	failures int       // in a row
-	retryAt  time.Time // after a failure
+	failedAt time.Time // when the last of them began
 }
 
-// ask replaces the last answer of a region. After a failure it pauses if it may, so that the other regions do not wait for this one.
-func (s *regionSeen) ask(at time.Time, mayPause bool, read func() (regionSeen, error)) {
-	if mayPause && at.Before(s.retryAt) {
+// ask replaces the last answer of a region. After a failure it pauses, so that the other regions do not wait for this one.
+func (s *regionSeen) ask(q *groupQuery, read func() (regionSeen, error)) {
+	if len(q.others) > 0 && q.at.Before(s.failedAt.Add(pauseAfter(s.failures, time.Second, q.longestPause))) {
 		return
 	}
 	answer, err := read()
@@ -43,7 +43,7 @@ func (s *regionSeen) ask(at time.Time, mayPause bool, read func() (regionSeen, e
 	}
 	s.failed = err
 	s.failures++
-	s.retryAt = at.Add(pauseAfter(s.failures, time.Second, maxPause))
+	s.failedAt = q.at
 }
 
 // groupTimeout bounds one look at the group in all regions.
@@ -92,7 +92,7 @@ func (q *groupQuery) askThisRegion(ctx context.Context) {
 	if len(q.others) > 0 {
 		timeout /= 2 // so that the others can be asked after it
 	}
-	q.regions[0].ask(q.at, len(q.others) > 0, func() (regionSeen, error) {
+	q.regions[0].ask(q, func() (regionSeen, error) {
 		ctx, cancel := q.WithTimeout(ctx, timeout)
 		defer cancel()
 		here := Region{EC2: q.EC2, AutoScaling: q.AutoScaling}
@@ -111,7 +111,7 @@ func (q *groupQuery) askThisRegion(ctx context.Context) {
 func (q *groupQuery) askOtherRegions(ctx context.Context) {
 	q.Parallel(len(q.others), func(i int) {
 		r := &q.others[i]
-		q.regions[1+i].ask(q.at, true, func() (regionSeen, error) {
+		q.regions[1+i].ask(q, func() (regionSeen, error) {
 			group, err := r.Counterpart(ctx, q.group)
 			if err != nil {
 				return regionSeen{}, err
