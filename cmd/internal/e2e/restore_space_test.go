@@ -54,6 +54,17 @@ func TestRestore_FitsBesideKeptCopy(t *testing.T) {
 	if err := c.Archived(ctx); err != nil {
 		t.Fatal(err)
 	}
+	// On a busy machine etcd commits few puts at a time, which adds up to 12 % of free pages to the file.
+	use(func(ctx context.Context, client *clientv3.Client) error {
+		if _, err := client.Defragment(ctx, here.Etcd.URL); err != nil {
+			return err
+		}
+		status, err := client.Status(ctx, here.Etcd.URL)
+		if err == nil && status.DbSize*100/quota != 79 {
+			err = fmt.Errorf("the database has %d bytes, want 79 %% of %d", status.DbSize, quota)
+		}
+		return err
+	})
 	// The first restore leaves the kept copy. etcd's log does not shrink with the volume, so only its newest file stays.
 	c.says(here, "restore --cluster --yes", "The cluster is restored")
 	logs, _ := filepath.Glob(filepath.Join(dir, here.ID, "data", "kept", "*", "etcd", "member", "wal", "*.wal"))
