@@ -37,7 +37,10 @@ func (t *turn) leave() verdict {
 	case p.Stopping:
 		return verdict{why: "waiting for etcd to stop"}
 	}
-	if t.holdsUpgradeLock() && !t.serverUnproven() && t.Cluster.Known == Yes && t.Ending.hasTime(t.Now) {
+	// A server that does not answer may have been stopped under the lock, also by an earlier daemon. The lock then
+	// stays: no other member may stop, and the next daemon could not roll back without it. If the instance is
+	// terminated, the leader releases it.
+	if t.holdsUpgradeLock() && t.Local().Answers == Yes && t.Cluster.Known == Yes && t.Ending.hasTime(t.Now) {
 		return verdict{
 			why: "releasing the upgrade lock before leaving", needs: Needs{Cluster: fast, Wide: true},
 			commands: t.releaseUpgradeLock("the daemon or its instance is stopping"),
@@ -100,16 +103,6 @@ func (t *turn) stopped() verdict {
 		v.commands = append(v.commands, FinishArchive{EventsOnly: t.outlivesCluster()}) // older data must not begin a history
 	}
 	return v
-}
-
-// serverUnproven reports whether a server that may have been stopped under the upgrade lock has not answered
-// since. The daemon then keeps the lock: no other member may stop, and its successor could not roll back
-// without it. If the instance is terminated, the leader releases the lock. A daemon that exits keeps it only
-// after a known restart, because housekeeping would wait for its return.
-func (t *turn) serverUnproven() bool {
-	u := &t.Cluster.Upgrade
-	restarted := t.Process.Minor == u.Lock.To && u.Lock.From != u.Lock.To || t.Process.Started.After(u.Since)
-	return t.Local().Answers != Yes && (restarted || t.Ending.Shutdown != Yes)
 }
 
 // lastCheckWait is how long after SIGTERM a terminating member waits for the health of the others.

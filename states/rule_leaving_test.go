@@ -2,7 +2,7 @@ package states
 
 import "testing"
 
-// A daemon that stops releases the upgrade lock, unless the next one may need it to roll back.
+// A daemon that stops releases the upgrade lock only if its server answers: an earlier daemon may have stopped it.
 func TestLeaving_KeepsUpgradeLockOfUnprovenServer(t *testing.T) {
 	for _, c := range []struct {
 		what  string
@@ -10,12 +10,12 @@ func TestLeaving_KeepsUpgradeLockOfUnprovenServer(t *testing.T) {
 		back  bool
 	}{
 		{"old server answers", []string{"process running 3.6", "local i-a leader i-b", "lock i-a 3.6 to 3.7"}, true},
-		{"old server does not answer", []string{"process running 3.6", "local silent", "lock i-a 3.6 to 3.7"}, true},
+		{"old server does not answer", []string{"process running 3.6", "local silent", "lock i-a 3.6 to 3.7"}, false},
 		{"new server answers", []string{"process running 3.7", "local i-a leader i-b", "lock i-a 3.6 to 3.7"}, true},
 		{"new server does not answer", []string{"process running 3.7", "local silent", "lock i-a 3.6 to 3.7"}, false},
 		{"new server not queried", []string{"process running 3.7", "local unknown", "lock i-a 3.6 to 3.7"}, false},
 		{"old server was restarted", []string{"lock i-a 3.6 to 3.7", "tick 1s", "process stopped", "process running 3.6", "local silent"}, false},
-		{"patch upgrade, server unknown", []string{"process running 3.6", "local silent", "lock i-a 3.6 to 3.6.17"}, true},
+		{"patch upgrade, server unknown", []string{"process running 3.6", "local silent", "lock i-a 3.6 to 3.6.17"}, false},
 	} {
 		lines := append([]string{"state Upgrading"}, c.lines...)
 		if d := upgradeCandidate(t, append(lines, "ending shutdown: SIGTERM")...).decide(t); contains[ReleaseUpgradeLock](d) != c.back {
