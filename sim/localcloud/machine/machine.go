@@ -309,7 +309,10 @@ func (m *Machine) run(ctx context.Context, command string, stdout, stderr io.Wri
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(pid), "--all", "/bin/sh", "-c", command)
+	// A shell forks, and not nsenter, which stops itself when its child is stopped. At a shutdown systemd stops and
+	// continues all processes of the machine. nsenter is not among them, so its child would never be reaped: see reap.
+	cmd := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(pid), "--all", "--no-fork",
+		"/bin/sh", "-c", `/bin/sh -c "$1"; exit`, "sh", command)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "SYSTEMD_PAGER="}
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, time.Second
 	return cmd.Run()

@@ -7,6 +7,10 @@ import (
 )
 
 var powerCases = []testCase{
+	// A shutdown does this to the command with which reboots polls.
+	{"a command is stopped and continued", func(t *testing.T, c *cluster) {
+		sh(t, c.follower(t), "(while sleep 0.2; do kill -CONT $$ || exit; done) >/dev/null 2>&1 & kill -STOP $$")
+	}},
 	{"one reboots", func(t *testing.T, c *cluster) { reboots(t, c.follower(t)) }},
 	{"all reboot", func(t *testing.T, c *cluster) { reboots(t, c.machines()...) }},
 	{"power of all is cut", func(t *testing.T, c *cluster) {
