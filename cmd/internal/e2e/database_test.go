@@ -113,19 +113,21 @@ func TestDatabase_IsWritableAfterOneDelete(t *testing.T) {
 	defer cancel()
 	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", EtcdArgs: []string{"--quota-backend-bytes=33554432"}}, 3)
 	client := clientOf(t, r, urlsOf(view)...)
-	var err error
-	for n := 0; !errors.Is(err, rpctypes.ErrNoSpace); n++ {
-		if _, err = client.Put(ctx, fmt.Sprint("filler/", n), strings.Repeat("x", 100<<10)); ctx.Err() != nil {
-			t.Fatal(err)
-		}
-	}
+	n := 0
 	eventually(ctx, t, func() error {
+		// The quota also counts free pages, so an alarm can come early, and the daemons then end it
+		// without a delete. The writes continue until the data itself fills the database.
+		for err := error(nil); !errors.Is(err, rpctypes.ErrNoSpace); n++ {
+			if _, err = client.Put(ctx, fmt.Sprint("filler/", n), strings.Repeat("x", 100<<10)); ctx.Err() != nil {
+				t.Fatal(err)
+			}
+		}
 		leader, found := r.Latest().Leader() // only the leader reports it, and the load can cause an election
 		if !found {
 			return errors.New("no leader")
 		}
 		_, v, err := survey(ctx, t, &leader)
-		if err == nil && !strings.Contains(fmt.Sprint(v.Here.Reports), "delete keys") {
+		if err == nil && !strings.Contains(fmt.Sprint(v.Here.Reports), "of the quota: delete keys") {
 			err = fmt.Errorf("no advice to delete keys: %v", v.Here.Reports)
 		}
 		return err
