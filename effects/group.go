@@ -28,6 +28,7 @@ type groupQuery struct {
 	keys     []string // see memberKeys
 	others   []Region
 	hooksDue bool // look for lifecycle hooks that the group lacks
+	unserved bool // the local server does not serve
 
 	longestPause time.Duration // of a region that fails
 
@@ -55,13 +56,21 @@ func (e *Effects) askGroup() task {
 		group: e.home, regions: slices.Clone(e.regions), longestPause: e.longestPause(),
 	}
 	q.hooksDue = e.wide && q.at.Sub(e.hooksAsked) >= hooksInterval
+	q.unserved = !e.facts.Service.Unserved.IsZero()
 	return func(ctx context.Context) (func(), error) {
 		err := q.run(ctx)
+		var members *states.Group
+		if errors.Is(err, errNoGroup) && q.unserved {
+			var describeErr error
+			if members, describeErr = q.describeMembers(ctx); describeErr != nil {
+				err = fmt.Errorf("%w; %w", err, describeErr)
+			}
+		}
 		return func() {
 			if err == nil {
 				e.setGroup(q)
 			} else if errors.Is(err, errNoGroup) {
-				e.facts.Group.Detached = true
+				e.setDetached(q, members)
 			}
 			if q.hookRead { // also if EC2 does not answer: a launch or termination must not time out meanwhile
 				e.groupName = aws.ToString(q.group.AutoScalingGroupName)

@@ -74,6 +74,7 @@ type Group struct {
 	At        time.Time // when the read of these facts began; with several regions, the oldest of them, and zero while one region has never answered
 	Silent    []string  // regions that did not answer the last request: their facts are older, or missing
 	Detached  bool      // this instance is in no group, so the daemon cannot find one to read
+	Down      []string  // if Detached, and while the local server does not serve: the members' instances that are stopped or terminated
 	Desired   int
 	Instances []Instance // by ID: the instances of the group, and those of all members that EC2 still lists
 	Absent    []Absence  // by key

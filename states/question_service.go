@@ -31,8 +31,9 @@ func (o *Observation) mayServe(members []Member) bool {
 		return m.Address != o.Self.Address && !o.Group.IsDown(m) && !slices.Contains(o.Service.Others, Probe{m.Address, No})
 	}
 	hidesClaim := func(f Failure) bool { return f.Code == ZoneFailing && f.At.Sub(f.Since) >= slow }
+	claimIsHidden := slices.ContainsFunc(o.Failures, hidesClaim) || o.Group.Detached && o.Claim.Known != Yes // the group names the cluster
 	voters := votersIn(members)
-	return voters.IsQuorum(mayRun) || slices.ContainsFunc(o.Failures, hidesClaim) && slices.ContainsFunc(voters, mayRun)
+	return voters.IsQuorum(mayRun) || claimIsHidden && slices.ContainsFunc(voters, mayRun)
 }
 
 // HasFormed reports whether a cluster of this name is known to have served, so that clients may wait for it.
