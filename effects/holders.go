@@ -10,7 +10,7 @@ import (
 // askHolders asks the daemons of the other instances whether they have data. On its peer port,
 // a member whose etcd does not start looks like an empty instance.
 func (e *Effects) askHolders() task {
-	holders := states.Holders{At: e.Now()}
+	holders, before := states.Holders{At: e.Now()}, e.facts.Holders.Instances
 	peers := slices.DeleteFunc(slices.Clone(e.facts.Peers), func(p states.Peer) bool {
 		return e.PeerDisk == nil || !states.IsInstanceID(p.InstanceID) // the hosts of --join run no daemon
 	})
@@ -18,8 +18,11 @@ func (e *Effects) askHolders() task {
 		disks := make([]states.DiskState, len(peers))
 		e.Parallel(len(peers), func(i int) { disks[i] = e.PeerDisk(ctx, peers[i].Address) })
 		for i, disk := range disks {
-			if disk == states.DiskMember || disk == states.DiskBroken {
-				holders.Instances = append(holders.Instances, peers[i].InstanceID)
+			switch id := peers[i].InstanceID; {
+			case disk == states.DiskEmpty:
+				holders.Empty = append(holders.Empty, id)
+			case disk != states.DiskUnknown || slices.Contains(before, id): // a daemon that restarts keeps its data
+				holders.Instances = append(holders.Instances, id)
 			}
 		}
 		return func() { e.facts.Holders = holders }, nil

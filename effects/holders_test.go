@@ -37,3 +37,27 @@ func TestAskHolders_SkipsExternalHosts(t *testing.T) {
 		t.Errorf("peers %+v, holders %v", got.Peers, got.Holders.Instances)
 	}
 }
+
+func TestAskHolders_KeepsHolderUntilItReportsEmptyDisk(t *testing.T) {
+	var disk states.DiskState
+	r := newRig(t, func(_ *rig, o *Options) {
+		o.PeerDisk = func(context.Context, string) states.DiskState { return disk }
+	})
+	r.know()
+	others := r.ids[1:]
+	for i, step := range []struct {
+		disk           states.DiskState
+		holders, empty []string
+	}{
+		{states.DiskMember, others, nil},
+		{states.DiskUnknown, others, nil},
+		{states.DiskEmpty, nil, others},
+		{states.DiskUnknown, nil, nil},
+	} {
+		disk, r.now = step.disk, r.now.Add(2*time.Second)
+		r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
+		if got := r.Observe().Holders; !slices.Equal(got.Instances, step.holders) || !slices.Equal(got.Empty, step.empty) {
+			t.Errorf("step %d: %+v, want %+v", i, got, step)
+		}
+	}
+}

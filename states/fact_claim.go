@@ -198,9 +198,10 @@ func (c *Claim) IsGroupOnly() bool {
 	return c.Exists == Yes && !slices.ContainsFunc(c.Record.Members, func(m ClaimMember) bool { return !IsInstanceID(m.ID) })
 }
 
-// Holders are the other instances whose daemons report that they have data, readable or
+// Holders are the other instances whose daemons last reported that they have data, readable or
 // not. One that is missing may have data too, because its status port may be unreachable.
 type Holders struct {
 	At        time.Time // when the daemons were last queried
 	Instances []string
+	Empty     []string // those that reported an empty data directory in that query
 }

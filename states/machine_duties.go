@@ -32,7 +32,7 @@ var duties = []duty{
 	{(*turn).verifyArchive, serving},
 	{do: (*turn).readClaim},
 	{(*turn).recoverCluster, []State{Running, Upgrading, Leaving}},
-	{(*turn).listSelfInClaim, []State{Running, Upgrading}},
+	{(*turn).listSelfInClaim, []State{Discovering, Running, Upgrading}},
 	{(*turn).unlistSelfInClaim, []State{Discovering, Bootstrapping, Joining}},
 	{(*turn).updateIngress, beforeLeaving},
 	{(*turn).reviewData, []State{Running, LeadingHousekeeping, Leaving}},

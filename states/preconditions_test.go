@@ -94,7 +94,7 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case CreateClaim, UpdateClaim:
 		if c, update := c.(UpdateClaim); update && c.New.Restore.Kept {
 			return refusedRecovery(o, s, c)
-		} else if update && (s == Running || s == Upgrading) {
+		} else if update && (s == Running || s == Upgrading || s == Discovering && o.Disk.State == DiskMember) {
 			return refusedListing(o, c)
 		} else if update && (s == Discovering || s == Joining) {
 			return refusedUnlisting(o, c)
@@ -282,7 +282,8 @@ func refusedListing(o *Observation, c UpdateClaim) string {
 	others := slices.DeleteFunc(slices.Clone(c.New.Members), func(m ClaimMember) bool { return m.ID == o.Self.ID })
 	runs := func(m ClaimMember) bool {
 		in, _ := o.Group.Instance(m.ID)
-		return !in.Unhealthy && o.Group.Terminated(m.ID) != Yes
+		refuses := slices.ContainsFunc(o.Peers, func(p Peer) bool { return p.InstanceID == m.ID && p.Answers == No })
+		return !refuses && !in.Unhealthy && o.Group.Terminated(m.ID) != Yes
 	}
 	switch {
 	case o.Claim.Exists != Yes || !o.Claim.Record.Equal(&c.Old):

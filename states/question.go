@@ -35,8 +35,9 @@ type memory struct {
 	selfRemoval bool // this daemon has requested the removal of the local member
 	releasing   bool // it has requested the release of the upgrade lock, and still seems to hold it
 
-	listedOld  time.Time // the start of the last server that was not forced, and listed external members
-	sawStopped time.Time // when the group last had a stopped instance that it has not given up
+	listedOld   time.Time // the start of the last server that was not forced, and listed external members
+	sawStopped  time.Time // when the group last had a stopped instance that it has not given up
+	claimHidden time.Time // when reads of the claim had last been failing for some time
 
 	withdrawal withdrawal
 	launches   launches

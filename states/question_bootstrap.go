@@ -126,24 +126,22 @@ func (t *turn) totalLoss() bool {
 	return whole
 }
 
-// hasLostMembers reports whether every instance of the claim is provably terminated, or is this one and
-// has lost its data. Without a claim nothing is proven.
+// hasLostMembers reports whether every member of the claim is lost. Without a claim nothing is proven.
+func (t *turn) hasLostMembers() bool {
+	members := t.Claim.Record.Members
+	return len(members) > 0 && !slices.ContainsFunc(members, func(m ClaimMember) bool { return !t.isLost(m) })
+}
+
+// isLost reports whether an instance of the claim is provably terminated, or is this one and has lost
+// its data.
 //
 // A restore does not wait for a minority that the group has marked unhealthy: the group terminates
 // it only after the restore. If such an instance continues after all, its data is kept.
-func (t *turn) hasLostMembers() bool {
-	if len(t.Claim.Record.Members) == 0 {
-		return false
-	}
-	restores := t.restoresAfterLoss() && !t.Group.mayReachQuorum(t.Claim.Record.voters())
-	for _, m := range t.Claim.Record.Members {
-		in, _ := t.Group.Instance(m.ID)
-		lost := m.ID == t.Self.ID && t.Disk.State == DiskEmpty && t.Claim.Record.State == ClaimFormed || restores && in.Unhealthy
-		if !lost && t.Group.Terminated(m.ID) != Yes {
-			return false
-		}
-	}
-	return true
+func (t *turn) isLost(m ClaimMember) bool {
+	in, _ := t.Group.Instance(m.ID)
+	isEmpty := m.ID == t.Self.ID && t.Disk.State == DiskEmpty && t.Claim.Record.State == ClaimFormed
+	isGivenUp := in.Unhealthy && t.restoresAfterLoss() && !t.Group.mayReachQuorum(t.Claim.Record.voters())
+	return isEmpty || isGivenUp || t.Group.Terminated(m.ID) == Yes
 }
 
 const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated or has failed: "
@@ -153,26 +151,34 @@ const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated o
 // claim may belong to a cluster of other instances, whose servers are only down for a moment. If a
 // new cluster is permitted at all, it waits for such servers.
 func (t *turn) afterTotalLoss() (string, bool) {
+	waits := func(wait time.Duration) bool { return t.waitsForMembers(wait) || t.waitsForHolders() }
 	switch older := t.olderInstance(); {
+	case t.haltsAfterLoss():
+		return totalLossReason + "halted (--on-total-loss=halt); on one instance, run: etcd-appliance restore --cluster BACKUP", false
+	case t.holder() != "":
+		return totalLossReason + "waiting for " + t.holder() + ", which has data but runs no etcd; repair it, or run etcd-appliance restore --cluster", false
 	case t.restoresAfterLoss() && older != "":
 		return totalLossReason + "waiting for " + older + ", which is older, to start its etcd or to restore the cluster; terminate it if it has no data", false
 	case t.restoresAfterLoss() && t.Group.stoppedInstance() != "":
 		return totalLossReason + "waiting for " + t.Group.stoppedInstance() + ", which is stopped and may have data; start or terminate it", false
-	case t.restoresAfterLoss() && t.waitsForMembers(t.restoreWait()):
+	case t.restoresAfterLoss() && waits(t.restoreWait()):
 		return totalLossReason + "waiting for a member to come back", false
 	case t.restoresAfterLoss():
 		return totalLossReason + "restoring the cluster from its archive", true
-	case t.neverFormed() && t.waitsForMembers(totalLossWait):
+	case t.neverFormed() && waits(totalLossWait):
 		return "every instance of the bootstrap claim was terminated before the cluster had formed: waiting 2m for a server", false
 	case t.neverFormed():
 		return "every instance of the bootstrap claim was terminated before the cluster had formed: replacing the claim", true
-	case t.OnTotalLoss != NewOnTotalLoss:
-		return totalLossReason + "halted (--on-total-loss=halt); on one instance, run: etcd-appliance restore --cluster BACKUP", false
-	case t.waitsForMembers(totalLossWait):
+	case waits(totalLossWait):
 		return totalLossReason + "waiting 2m for a member to come back", false
 	default:
 		return totalLossReason + "forming a new, empty cluster", true
 	}
+}
+
+// haltsAfterLoss reports whether only an operator replaces a lost cluster.
+func (t *turn) haltsAfterLoss() bool {
+	return !t.restoresAfterLoss() && !t.neverFormed() && t.OnTotalLoss != NewOnTotalLoss
 }
 
 // totalLossWait is how long no server of the group may answer before a total loss is accepted. It
@@ -201,34 +207,6 @@ func (t *turn) restoreWait() time.Duration {
 		return time.Minute
 	}
 	return 5 * time.Second
-}
-
-// launchedTogether is the time within which Auto Scaling launches the instances of one activity.
-const launchedTogether = 10 * time.Second
-
-// olderInstance names a running instance that was launched before this one, and that the group has
-// not given up. It may be a member whose server does not start, and that the claim does not list. If
-// it has no data, it restores the cluster itself.
-func (t *turn) olderInstance() string {
-	self, _ := t.Group.Instance(t.Self.ID)
-	for i := range t.Group.Instances {
-		in := &t.Group.Instances[i]
-		if in.Up() && (in.InGroup || in.Leaving) && !in.Unhealthy && !in.Launched.IsZero() && self.Launched.Sub(in.Launched) > launchedTogether {
-			return in.ID
-		}
-	}
-	return ""
-}
-
-// stoppedInstance names a stopped instance that the group has not given up. The claim lacks a voter
-// that has joined while Route53 or S3 was down. Auto Scaling marks such an instance unhealthy within minutes.
-func (g *Group) stoppedInstance() string {
-	for i := range g.Instances {
-		if in := &g.Instances[i]; in.State == InstanceStopped && in.InGroup && !in.Unhealthy {
-			return in.ID
-		}
-	}
-	return ""
 }
 
 // waitsForMembers reports whether it is too early to conclude that a group without a running server

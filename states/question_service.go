@@ -30,10 +30,14 @@ func (o *Observation) mayServe(members []Member) bool {
 		m := &members[slices.IndexFunc(members, func(m Member) bool { return m.Key() == v.Instance })]
 		return m.Address != o.Self.Address && !o.Group.IsDown(m) && !slices.Contains(o.Service.Others, Probe{m.Address, No})
 	}
-	hidesClaim := func(f Failure) bool { return f.Code == ZoneFailing && f.At.Sub(f.Since) >= slow }
-	claimIsHidden := slices.ContainsFunc(o.Failures, hidesClaim) || o.Group.Detached && o.Claim.Known != Yes // the group names the cluster
+	claimIsHidden := o.zoneKeepsFailing() || o.Group.Detached && o.Claim.Known != Yes // the group names the cluster
 	voters := votersIn(members)
 	return voters.IsQuorum(mayRun) || claimIsHidden && slices.ContainsFunc(voters, mayRun)
+}
+
+// zoneKeepsFailing reports whether the hosted zone and the claim have not been readable for some time.
+func (o *Observation) zoneKeepsFailing() bool {
+	return slices.ContainsFunc(o.Failures, func(f Failure) bool { return f.Code == ZoneFailing && f.At.Sub(f.Since) >= slow })
 }
 
 // HasFormed reports whether a cluster of this name is known to have served, so that clients may wait for it.

@@ -30,17 +30,25 @@ func (t *turn) staysDown() bool {
 	return t.Disk.State == DiskMember && t.Now.Sub(later(t.entered, t.Process.Exited)) > slow
 }
 
-// listSelfInClaim adds a voter without a leader to a claim that has lost all its members. A leader
-// lists a voter only after the promotion, and can be terminated before that. New instances would then
+// listSelfInClaim adds a voter without a leader to a claim whose members may all be lost. A leader
+// lists a voter only after the promotion, and can be terminated before that. Empty instances would then
 // conclude a total loss as soon as the server of this voter is down.
 func (t *turn) listSelfInClaim(v *verdict) {
 	old := &t.Claim.Record
-	leaderless := t.Disk.State == DiskMember && t.wasVoter() && t.Cluster.Known == No && !t.Local().hasLeader()
-	if !leaderless || t.Self.Address == "" || t.Claim.Exists != Yes || old.Has(t.Self.ID) || !t.hasLostMembers() {
+	hasNoQuorum := t.Cluster.Known == No || t.Cluster.Known == Unknown && t.Process.Running == No // it may know no server to query
+	leaderless := t.Disk.State == DiskMember && t.wasVoter() && hasNoQuorum && !t.Local().hasLeader()
+	if !leaderless || t.Self.Address == "" || t.Claim.Exists != Yes || old.Has(t.Self.ID) {
 		return
 	}
 	recovers := slices.ContainsFunc(v.commands, func(c Command) bool { _, is := c.(UpdateClaim); return is })
-	if recovers || t.Disk.Cluster == 0 || !old.isOf(t.Disk.Cluster, t.PeerPort) {
+	isOwn := t.origin() != ofAnother && !t.hasObsoleteData()
+	if recovers || !isOwn || t.Disk.Cluster == 0 || !old.isOf(t.Disk.Cluster, t.PeerPort) {
+		return
+	}
+	atMost(&v.needs.Group, slow)
+	atMost(&v.needs.Peers, slow)
+	// Forced data must not start beside successors, and only a claim without this instance shows them.
+	if t.claimedServerMayRun() || t.hasSuccessors() {
 		return
 	}
 	want := *old
@@ -48,6 +56,16 @@ func (t *turn) listSelfInClaim(v *verdict) {
 	want.Members = append(slices.Clone(old.Members), ClaimMember{t.Self.ID, t.Self.Address})
 	sortByID(want.Members)
 	v.commands = append(v.commands, UpdateClaim{Old: *old, New: want})
+}
+
+// claimedServerMayRun reports whether a member of the claim is neither lost nor refuses connections.
+// One that refuses may have lost its disk, which only it can see.
+func (t *turn) claimedServerMayRun() bool {
+	members := t.Claim.Record.Members
+	return len(members) == 0 || slices.ContainsFunc(members, func(m ClaimMember) bool {
+		refuses := slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == m.ID && p.Answers == No })
+		return !t.isLost(m) && (!refuses || t.Now.Sub(t.Polled) > 2*slow)
+	})
 }
 
 // unlistSelfInClaim takes an instance without data off the claim. No other instance can see that its
@@ -65,7 +83,8 @@ func (t *turn) unlistSelfInClaim(v *verdict) {
 	}
 	if t.State == Discovering && old.State == ClaimFormed {
 		atMost(&v.needs.Holders, slow)
-		if t.Now.Sub(t.Holders.At) > 2*slow || t.hasHolder(&want) {
+		// No restore starts beside a holder, whichever instances the claim lists, and a change could only fail an operator's command.
+		if t.Now.Sub(t.Holders.At) > 2*slow || t.holder() != "" {
 			return
 		}
 	}
@@ -85,15 +104,6 @@ func (t *turn) membersWithoutSelf() []ClaimMember {
 		return []ClaimMember{{older.ID, older.Address}}
 	}
 	return nil
-}
-
-// hasHolder reports whether a member that the group has not given up is known to have data. No restore
-// starts then, whichever instances the claim lists, and a change could only fail an operator's command.
-func (t *turn) hasHolder(claim *ClaimRecord) bool {
-	return slices.ContainsFunc(t.Holders.Instances, func(id string) bool {
-		in, _ := t.Group.Instance(id)
-		return claim.Has(id) && !in.Unhealthy
-	})
 }
 
 // hasFormedUnrecorded reports whether a peer shows that the cluster of the pending claim has had a

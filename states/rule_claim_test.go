@@ -51,13 +51,14 @@ func TestUnlistSelfInClaim_WaitsBesideMemberWithData(t *testing.T) {
 	}{
 		{"has data", "running", "holders i-b", "1s", false},
 		{"has data, but is given up", "running unhealthy", "holders i-b", "1s", true},
-		{"is empty, and an instance outside the claim has data", "running", "holders i-d", "1s", true},
+		{"is empty, and an instance outside the group has data", "running", "holders i-d", "1s", true},
+		{"is empty, and an instance outside the claim has data", "running, i-d running", "holders i-d", "1s", false},
 		{"is empty or unknown", "running", "holders", "1s", true},
 		{"was queried long ago", "running", "holders", "1m", false},
 	} {
 		d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "disk empty", "process stopped", "archive stopped", "total-loss restore",
 			"group desired 3: i-a running, i-b "+c.other+", i-c running", "claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c",
-			"peer i-b refuses", "peer i-c refuses")
+			"peer i-b refuses", "peer i-c refuses", "peer i-d refuses")
 		d.decide(t)
 		got := d.with(t, "tick 61s", c.holders, "tick "+c.age, "fresh").decide(t)
 		if contains[UpdateClaim](got) != c.leaves || got.Needs.Holders == 0 {
@@ -101,6 +102,28 @@ func TestClaim_IsReadLessOftenWhileWritesFail(t *testing.T) {
 			if d := c.decide(t); d.Needs.Zone != want {
 				t.Errorf("%s has failed for %s: reads every %s, want %s", what, lasted, d.Needs.Zone, want)
 			}
+		}
+	}
+}
+
+// i-d has joined while the claim could not be written, and its server does not start.
+func TestListSelfInClaim_WaitsWhileClaimedServerMayRun(t *testing.T) {
+	for _, c := range []struct {
+		what, peer, recorded, age string
+		lists                     bool
+	}{
+		{"refuses connections", "refuses", "i-a=a1 i-b=b2 i-d=d4", "1s", true},
+		{"refused them long ago", "refuses", "i-a=a1 i-b=b2 i-d=d4", "1m", false},
+		{"is silent", "silent", "i-a=a1 i-b=b2 i-d=d4", "1s", false},
+		{"answers", "answers 7 at 3.7: i-a, i-b, i-d", "i-a=a1 i-b=b2 i-d=d4", "1s", false},
+		{"refuses, but has joined after this member left", "refuses", "i-a=a1 i-d=d4", "1s", false},
+	} {
+		d := newCase(t, "daemon i-d of releaseetcd wants 3.7 has 3.7", "state Running", "disk member 3.7 joined i-d cluster=7",
+			"process ended crash 5 times 1s ago: no space", "members no-quorum", "claim formed 7 releaseetcd-i-a-1: i-a, i-b",
+			"group desired 3: i-a running, i-b running, i-d running", "peer i-a refuses", "peer i-b "+c.peer, "tick "+c.age)
+		d.o.Disk.KnownVoters = c.recorded
+		if got := d.decide(t); contains[UpdateClaim](got) != c.lists {
+			t.Errorf("i-b %s: commands %v", c.what, got.Commands)
 		}
 	}
 }

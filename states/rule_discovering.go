@@ -72,6 +72,9 @@ func (t *turn) discover() verdict {
 		return move(BootstrapDue, why)
 	case t.totalLoss():
 		v.advise(AllLost, why, t.remedyOfTotalLoss())
+		if !t.haltsAfterLoss() {
+			v.needs.Holders = min(pace, slow)
+		}
 	case t.joinsExisting() && t.Now.Sub(t.entered) > reportAfter && t.hasLostJoinedGroup():
 		text := "the instances that had joined are terminated, and no old member listens: start the old members, unless migrate finish has removed them"
 		v.advise(JoinBlocked, text, Remedy{RestoreLatest, t.Self.ID})
@@ -92,11 +95,13 @@ func (t *turn) discover() verdict {
 func (t *turn) remedyOfTotalLoss() Remedy {
 	blocker := cmp.Or(t.olderInstance(), t.Group.stoppedInstance())
 	switch {
+	case t.holder() != "": // a restore keeps its data, and a termination may not
 	case t.restoresAfterLoss() && blocker != "":
 		return Remedy{Terminate, blocker}
-	case t.restoresAfterLoss(), t.neverFormed(), t.OnTotalLoss == NewOnTotalLoss:
+	case !t.haltsAfterLoss():
 		return Remedy{Action: Wait}
-	case t.Archive.Configured:
+	}
+	if t.Archive.Configured {
 		return Remedy{RestoreLatest, t.Self.ID}
 	}
 	return Remedy{RestoreBackup, t.Self.ID}
