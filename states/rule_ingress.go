@@ -1,6 +1,9 @@
 package states
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // newPeerPace is how often a daemon that maintains ingress rules looks for new instances. The leader queries the group
 // more often only while a member is unhealthy, and it may be in another region.
@@ -23,7 +26,11 @@ func (t *turn) updateIngress(v *verdict) {
 		return
 	}
 	peers := t.peersByAddress()
-	if obsolete := t.obsoletePeers(peers); len(obsolete) > 0 { // revoked first, because a security group that is full accepts no other rule
+	unused := t.obsoletePeers(peers)
+	if slices.ContainsFunc(unused, t.isKnownVoterAt) {
+		atMost(&v.needs.Zone, restZone) // a follower's claim may be old
+	}
+	if obsolete := slices.DeleteFunc(unused, t.isKnownVoterAt); len(obsolete) > 0 { // revoked first, because a security group that is full accepts no other rule
 		v.commands = append(v.commands, RevokePeers{obsolete})
 	}
 	if missing := slices.DeleteFunc(slices.Clone(peers), t.Ingress.allows); len(missing) > 0 {
@@ -57,4 +64,14 @@ func (t *turn) obsoletePeers(peers []string) []string {
 		}
 	}
 	return obsolete
+}
+
+// isKnownVoterAt reports whether the record or the claim lists the instance at an address as a
+// voter. AWS does not tell a detached member from another instance that has got its address, and a
+// member list can come from a forced server.
+func (t *turn) isKnownVoterAt(address string) bool {
+	return slices.ContainsFunc(t.Group.Instances, func(in Instance) bool {
+		isVoter := t.Claim.Record.Has(in.ID) || slices.Contains(strings.Fields(t.Disk.Voters), in.ID)
+		return in.Address == address && in.Up() && isVoter
+	})
 }
