@@ -17,7 +17,7 @@ func (w *World) Force(instanceID string) (done bool) {
 	n := w.find(instanceID)
 	d := n.disk
 	start := states.StartEtcd{Name: n.ID, Address: n.Address, Minor: d.ran.MinorOf(), State: states.ClusterRestart, Encryption: d.encryption}
-	if (processView{n}).Start(start) != nil {
+	if n.Process().Start(start) != nil {
 		return false
 	}
 	if n.proc != nil {

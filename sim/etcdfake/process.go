@@ -10,24 +10,25 @@ import (
 
 // process is one run of a server.
 type process struct {
-	node     *Node
-	disk     *disk
-	start    states.StartEtcd
-	version  states.Version
-	keyed    bool // it has an authority key
-	trust    states.Trust
-	began    time.Time
-	listens  time.Time // when it will
-	up       time.Time // since when it listens; zero before
-	exits    time.Time // when it will exit; zero: it does not
-	reason   states.ExitReason
-	detail   string
-	byHand   bool // an operator has started it
-	stopping bool
-	hung     bool
-	stalled  bool // its client port does not answer
-	lags     bool // it applies no entries
-	lingers  bool // it was removed, and does nothing more, but its peer port answers
+	node      *Node
+	disk      *disk
+	start     states.StartEtcd
+	version   states.Version
+	keyed     bool // it has an authority key
+	trust     states.Trust
+	began     time.Time
+	listens   time.Time // when it will
+	up        time.Time // since when it listens; zero before
+	exits     time.Time // when it will exit; zero: it does not
+	reason    states.ExitReason
+	detail    string
+	byHand    bool // an operator has started it
+	stopping  bool
+	stoppedBy [supervisors]bool
+	hung      bool
+	stalled   bool // its client port does not answer
+	lags      bool // it applies no entries
+	lingers   bool // it was removed, and does nothing more, but its peer port answers
 
 	// As part of its cluster, see raft.go.
 	lead      uint64    // the leader that it reports
@@ -79,9 +80,11 @@ func (p *process) exit(reason states.ExitReason, detail string) {
 	n.proc = nil
 	n.last.Running, n.last.Stopping, n.last.Exited = states.No, false, now
 	n.last.Reason, n.last.Detail = reason, detail
-	n.last.Exits++
-	if reason == states.ExitStopped {
-		n.last.Exits = 0
+	for s := range n.exits {
+		n.exits[s]++
+		if reason == states.ExitStopped && p.stoppedBy[s] {
+			n.exits[s] = 0
+		}
 	}
 }
 
@@ -92,21 +95,32 @@ func (p *process) exitIn(d time.Duration, reason states.ExitReason, detail strin
 	}
 }
 
-type processView struct{ *Node }
+// supervisors is how many daemons can watch one server. Each counts the exits by itself, and to the real
+// supervisor a stop by the other one is an exit like any other.
+const supervisors = 2
+
+type processView struct {
+	*Node
+	supervisor int
+}
 
 // Process returns the etcd process for the daemon of this instance. It runs on when the daemon dies, and the next daemon finds it.
-func (n *Node) Process() effects.Process { return processView{n} }
+func (n *Node) Process() effects.Process { return processView{n, 0} }
+
+// SecondProcess returns the same process for a second daemon on this instance.
+func (n *Node) SecondProcess() effects.Process { return processView{n, 1} }
 
 func (v processView) Inspect() states.Process {
 	v.world.Advance()
 	p := v.last
+	p.Exits = v.exits[v.supervisor]
 	if p.Running == states.Unknown {
 		p.Running = states.No
 	}
 	return p
 }
 
-func (v processView) Settle() { v.last.Exits = 0 }
+func (v processView) Settle() { v.exits[v.supervisor] = 0 }
 
 func (v processView) Start(start states.StartEtcd) error {
 	n, w := v.Node, v.world
@@ -119,9 +133,10 @@ func (v processView) Start(start states.StartEtcd) error {
 	case (start.State == states.ClusterRestart) == empty:
 		return errors.New("the data directory does not fit the start")
 	}
-	now, exits := w.Now(), processView{n}.Inspect().Exits
+	now := w.Now()
 	if err := n.refusesStart(&start); err != nil {
-		n.last = states.Process{Running: states.No, Minor: start.Minor, Exited: now, Reason: states.ExitUnstarted, Exits: exits + 1}
+		n.last = states.Process{Running: states.No, Minor: start.Minor, Exited: now, Reason: states.ExitUnstarted}
+		n.exits[v.supervisor]++
 		return err
 	}
 	if start.State != states.ClusterRestart { // also if the disk was replaced after the start was recorded
@@ -131,7 +146,7 @@ func (v processView) Start(start states.StartEtcd) error {
 	n.proc = &process{
 		node: n, disk: n.disk, start: start, version: n.release(start.Minor), keyed: n.Key != "", trust: n.trust, began: now, listens: now.Add(n.StartDelay + w.opens(n.disk)),
 	}
-	n.last = states.Process{Running: states.Yes, PID: w.lastPID, Minor: start.Minor, Started: now, Exits: exits, Quota: defaultQuota}
+	n.last = states.Process{Running: states.Yes, PID: w.lastPID, Minor: start.Minor, Started: now, Quota: defaultQuota}
 	switch {
 	case len(n.fails) > 0:
 		n.proc.exitIn(0, n.fails[0], "made to fail")
@@ -162,7 +177,11 @@ func (v processView) Stop() error {
 	w := v.world
 	w.Advance()
 	p := v.proc
-	if p == nil || p.stopping {
+	if p == nil {
+		return nil
+	}
+	p.stoppedBy[v.supervisor] = true
+	if p.stopping {
 		return nil
 	}
 	p.stopping, v.last.Stopping = true, true

@@ -121,6 +121,20 @@ func TestLearnerThatLagsIsNotPromoted(t *testing.T) {
 	}
 }
 
+// The real supervisor does the same: see TestKilledServer_IsCrash in effects/etcdproc.
+func TestStopByOtherDaemonIsAnExit(t *testing.T) {
+	f := newFixture(t)
+	f.three()
+	first, second := f.node("i-2").Process(), f.node("i-2").SecondProcess()
+	if err := second.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	f.pass(time.Minute)
+	if a, b := first.Inspect().Exits, second.Inspect().Exits; a != 1 || b != 0 {
+		t.Errorf("%d exits, and %d for the daemon that has stopped the server; want 1 and 0", a, b)
+	}
+}
+
 func TestRemovedMemberExits(t *testing.T) {
 	f := newFixture(t)
 	f.three()
