@@ -214,7 +214,7 @@ func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
 			continue
 		}
 		r.voters++
-		if n != nil && (n.HoldsMember(cluster, m.ID) || n.Keeps(cluster) || isForcedMember(n, cluster)) {
+		if n != nil && (n.HoldsMember(cluster, m.ID) || n.Keeps(cluster) || holdsForced(n, cluster, m.ID)) {
 			r.left++
 		} else if n := c.nodeAt(m.Address); n != nil && (n.HoldsMember(cluster, m.ID) || c.mustStart(n, &m, cluster)) {
 			r.left++
@@ -346,6 +346,12 @@ func (c *Checker) hangsUnnoticed(n *world.Node) bool {
 
 func isForcedMember(n *world.Node, cluster *etcdfake.Cluster) bool {
 	return !n.Terminated && !n.Hung && n.Etcd.WasForcedInto(cluster)
+}
+
+// holdsForced reports whether the disk has this member of a forced history. A wrong volume has another one.
+func holdsForced(n *world.Node, cluster *etcdfake.Cluster, member uint64) bool {
+	_, own := n.Etcd.MemberID()
+	return own == member && isForcedMember(n, cluster)
 }
 
 // restsForced reports whether no server runs on forced data, and a voter that it has dropped is not terminated.
