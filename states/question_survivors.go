@@ -53,13 +53,13 @@ const listingWait = time.Minute
 func (t *turn) waitsForHolders() bool {
 	quietSince := later(t.entered, t.LastServer)
 	isOutdated := t.Holders.At.Before(quietSince) || t.Now.Sub(t.Holders.At) > 2*slow
-	mayListItself := t.hasSilentYounger() && t.Now.Sub(later(quietSince, t.claimHidden)) < listingWait
+	mayListItself := t.youngerMayHaveData() && t.Now.Sub(later(quietSince, t.claimHidden)) < listingWait
 	return t.State == Discovering && (isOutdated || mayListItself)
 }
 
-// hasSilentYounger reports whether an instance was launched after this one, and its daemon has not
+// youngerMayHaveData reports whether an instance was launched after this one, and its daemon has not
 // reported an empty disk. It may be a member that the claim lacks.
-func (t *turn) hasSilentYounger() bool {
+func (t *turn) youngerMayHaveData() bool {
 	self, _ := t.Group.Instance(t.Self.ID)
 	return slices.ContainsFunc(t.Group.Instances, func(in Instance) bool {
 		return in.mayBeSurvivor() && self.wasLaunchedBefore(&in) && !slices.Contains(t.Holders.Empty, in.ID)

@@ -26,11 +26,11 @@ func (t *turn) updateIngress(v *verdict) {
 		return
 	}
 	peers := t.peersByAddress()
-	unused := t.obsoletePeers(peers)
-	if slices.ContainsFunc(unused, t.isKnownVoterAt) {
+	obsolete, disputed := t.obsoletePeers(peers)
+	if disputed {
 		atMost(&v.needs.Zone, restZone) // a follower's claim may be old
 	}
-	if obsolete := slices.DeleteFunc(unused, t.isKnownVoterAt); len(obsolete) > 0 { // revoked first, because a security group that is full accepts no other rule
+	if len(obsolete) > 0 { // revoked first, because a security group that is full accepts no other rule
 		v.commands = append(v.commands, RevokePeers{obsolete})
 	}
 	if missing := slices.DeleteFunc(slices.Clone(peers), t.Ingress.allows); len(missing) > 0 {
@@ -51,19 +51,22 @@ func (t *turn) peersByAddress() []string {
 }
 
 // obsoletePeers returns the allowed addresses that are no longer in use: AWS has proven that no instance has them, and
-// a fresh member list does not contain them.
-func (t *turn) obsoletePeers(peers []string) []string {
+// a fresh member list does not contain them. disputed is set if only the record or the claim keeps another one in use.
+func (t *turn) obsoletePeers(peers []string) (obsolete []string, disputed bool) {
 	if t.Cluster.Known != Yes || t.Now.Sub(t.Cluster.At) > staleMembers {
-		return nil
+		return nil, false
 	}
-	var obsolete []string
 	for _, address := range t.Ingress.Own() {
 		member := slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Address == address })
-		if !member && !slices.Contains(peers, address) && t.Group.Terminated(address) == Yes {
+		switch {
+		case member || slices.Contains(peers, address) || t.Group.Terminated(address) != Yes:
+		case t.isKnownVoterAt(address):
+			disputed = true
+		default:
 			obsolete = append(obsolete, address)
 		}
 	}
-	return obsolete
+	return obsolete, disputed
 }
 
 // isKnownVoterAt reports whether the record or the claim lists the instance at an address as a
