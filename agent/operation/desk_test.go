@@ -244,13 +244,14 @@ func (downStore) Folders(context.Context) ([]string, error) { return nil, errDow
 type snapshotStore struct {
 	archive.Store
 	clusters []uint64
+	bare     []string // further folders, which have no snapshot
 }
 
 func (s *snapshotStore) Folders(context.Context) (list []string, err error) {
 	for _, cluster := range s.clusters {
 		list = append(list, archive.ClusterID(cluster))
 	}
-	return list, nil
+	return append(list, s.bare...), nil
 }
 
 func (s *snapshotStore) List(_ context.Context, prefix, _, _ string) (list []archive.Object, err error) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -160,20 +161,21 @@ func (r *restoration) fetchOwn(ctx context.Context, p *Plan) (*source, error) {
 		return nil, err
 	}
 	id, _, _ := strings.Cut(s.plan.Folder, "-")
-	folders, err := r.Archive.Folders(ctx)
-	for _, folder := range folders {
-		if strings.HasPrefix(folder, id) && folder > s.plan.Folder {
-			return s, nil // a claim can name only the last history of a cluster
+	isPoint, namesHistory := target.Revision != 0 || !target.Time.IsZero(), strings.Contains(target.Cluster, "-")
+	// A claim can name only the last history of a cluster. If the newest data is wanted, that is the right
+	// one: it has no snapshot yet, but can get one until etcd stops.
+	if isPoint || namesHistory {
+		folders, err := r.Archive.Folders(ctx)
+		if err != nil || slices.ContainsFunc(folders, func(f string) bool { return strings.HasPrefix(f, id) && f > s.plan.Folder }) {
+			return s, err
 		}
 	}
-	if target.Revision != 0 || !target.Time.IsZero() { // else also what is written until etcd stops
+	if isPoint { // else also what is written until etcd stops
 		p.From.Revision = s.plan.Revision
 	} else if r.isOldUnarchived {
 		p.From.Lost = 1 // its first snapshot can still be stored before it stops
 	}
-	if err == nil {
-		p.From.Cluster, err = strconv.ParseUint(id, 16, 64)
-	}
+	p.From.Cluster, err = strconv.ParseUint(id, 16, 64)
 	return s, err
 }
 

@@ -214,6 +214,25 @@ func TestRestore_LetsTheDaemonsPreferALateArchive(t *testing.T) {
 	}
 }
 
+// So can a history that the cluster has begun after a gap. The daemons must not prefer it to one that was chosen.
+func TestRestore_LetsTheDaemonsPreferALateHistory(t *testing.T) {
+	id := archive.ClusterID(oldCluster)
+	for target, isNewest := range map[archive.Target]bool{
+		{}:                     true,
+		{Cluster: id}:          true,
+		{Cluster: id + "-001"}: false,
+		{Revision: 100}:        false,
+	} {
+		d := newDesk(t)
+		d.archive = &snapshotStore{clusters: []uint64{oldCluster}, bare: []string{id + "-002"}}
+		d.answers = []func() bool{agree, decline}
+		d.expect(d.restore(RestoreRequest{Target: target}), "", 1)
+		if from := d.claim.Restore; (from.Cluster == oldCluster) != isNewest || from.Kept == isNewest {
+			t.Errorf("%+v: the claim restores %+v", target, from)
+		}
+	}
+}
+
 func TestRestore_NamesABackupIfThereIsNoArchive(t *testing.T) {
 	var refusal *Refusal
 	if err := newDesk(t).restore(RestoreRequest{}); !errors.As(err, &refusal) || refusal.Next.Action != states.RestoreBackup {
