@@ -29,10 +29,10 @@ func (t *turn) discoverStray(o origin) verdict {
 		v.why += ": waiting for etcd to stop"
 	case t.Process.Running == Yes && t.Archive.Running && t.isBeingReplaced() && t.Now.Sub(t.entered) < medium:
 		v.why += ": stopping the archive" // first, because a writer that ends waits 10 s for a server that is down
-	case t.Process.Running == Yes && (free || t.quorumBesides(t.Disk.Name) || o == ofAnother && owner.Up()):
+	case t.Process.Running == Yes && (free || t.quorumBesides(t.Disk.Name) || o == ofAnother && owner.Up() || t.leadsAsAnother()):
 		v.why += ": stopping etcd"
 		v.commands = []Command{StopEtcd{Why: o.label(t)}}
-	case o == swapped && t.runsListed() && len(t.Cluster.Members) == 1: // it was forced too, so no member may be left to replace it
+	case o == swapped && t.runsListed() && len(votersIn(t.Cluster.Members)) == 1: // it was forced too, so no member may be left to replace it
 		v.why += ": keeping etcd running, which serves as a separate cluster"
 		v.advise(o.code(), v.why, Remedy{Adopt, t.Self.ID})
 	case t.Process.Running == Yes: // it was started by hand, or by a daemon without this check, and the quorum may depend on it

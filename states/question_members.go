@@ -195,3 +195,12 @@ func (t *turn) isStoppedOutside(m *Member) bool {
 	isCurrent := t.Group.Known == Yes && t.Now.Sub(t.Group.At) <= staleGroup
 	return isCurrent && in.State == InstanceStopped && !in.InGroup && t.Now.Sub(m.Unhealthy) >= stoppedOutsideAfter
 }
+
+// isListedElsewhere reports whether the member list has this member at another address, which its daemon corrects.
+func (t *turn) isListedElsewhere() bool {
+	me, listed := t.Cluster.Member(t.Local().MemberID)
+	differs := listed && t.Self.Address != "" && me.Address != t.Self.Address && me.Name == t.Self.ID
+	// A terminating instance waits for a successor, whatever its data is, and that must be able to join it.
+	isLastVoter := t.State == Leaving && len(votersIn(t.Cluster.Members)) == 1 && t.Group.Known == Yes && !t.leadsAsAnother()
+	return differs && (t.origin() == continues || isLastVoter) && !t.Process.Minor.Less(firstPaddedLog) // 2.3 has another API
+}

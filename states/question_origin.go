@@ -113,6 +113,18 @@ func (t *turn) mayHaveTwin() bool {
 	return listed && in.State != InstanceStopped && in.State != InstanceTerminated
 }
 
+// leadsAsAnother reports whether the server was forced on the data of another member, while a voter that
+// this instance knew is left. It expels that voter, and nobody can join it: etcd keeps the peer URL of the copy.
+func (t *turn) leadsAsAnother() bool {
+	voters := votersIn(t.Cluster.Members)
+	if !t.runsListed() || len(voters) != 1 || !voters.Has(t.Disk.Member) || t.Self.Address == "" || t.Group.Known != Yes {
+		return false
+	}
+	me, _ := t.Cluster.Member(t.Disk.Member)
+	isLeft := func(v Voter) bool { return v.Instance != t.Self.ID && t.Group.gone(v.Instance) == "" }
+	return me.Address != t.Self.Address && slices.ContainsFunc(t.recordedVoters(), isLeft)
+}
+
 // maxRestoredIndex is the highest raft index of the snapshot that etcdutl writes: it makes one entry
 // for each member.
 const maxRestoredIndex = 9

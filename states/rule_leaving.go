@@ -46,7 +46,7 @@ func (t *turn) leave() verdict {
 			commands: t.releaseUpgradeLock("the daemon or its instance is stopping"),
 		}
 	}
-	if t.Ending.Terminating == Yes && t.Ending.hasTime(t.Now) && !t.endsWithGroup() && !t.hasObsoleteData() {
+	if t.Ending.Terminating == Yes && t.Ending.hasTime(t.Now) && !t.endsWithGroup() && !t.leadsAsAnother() && !t.hasObsoleteData() {
 		if v, busy := t.handOver(); busy {
 			return v
 		}

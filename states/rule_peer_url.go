@@ -15,9 +15,7 @@ func (t *turn) updatePeerURL(v *verdict) {
 	if t.Authority {
 		plain = t.Disk.Encryption.PlainPeers()
 	}
-	here := me.Address == t.Self.Address
-	moved := !here && t.Self.Address != "" && me.Name == t.Self.ID && t.origin() == continues && !t.Process.Minor.Less(firstPaddedLog) // 2.3 has another API
-	if moved || here && t.Authority && plain != me.Encryption.PlainPeers() {
+	if t.isListedElsewhere() || me.Address == t.Self.Address && t.Authority && plain != me.Encryption.PlainPeers() {
 		v.commands = append(v.commands, UpdateMember{ID: me.ID, Address: t.Self.Address, Plain: plain})
 	}
 }

@@ -43,6 +43,25 @@ func TestForce(t *testing.T) {
 	}
 }
 
+// The member keeps the peer URL of the copy, and gets the name of the server (seen with 3.7).
+func TestForce_OnCopyOfAnotherMember(t *testing.T) {
+	f := newFixture(t)
+	f.three()
+	f.CopyData("i-2", "i-1")
+	f.Force("i-1")
+	f.pass(5 * time.Second)
+	f.writes("i-1", 1)
+	fork := f.Clusters()[0].forks[0]
+	m := fork.Members()[0]
+	if m.Name != "i-1" || m.Address != address("i-2") {
+		t.Fatalf("it is listed as %s at %s", m.Name, m.Address)
+	}
+	err := f.node("i-1").Etcd().UpdateMember(t.Context(), []string{endpoint("i-1")}, m.ID, peerURL(address("i-1")))
+	if now := fork.Members()[0].Address; err != nil || now != address("i-1") {
+		t.Error("after an update it is listed at", now, err)
+	}
+}
+
 // A leader that relies on the log of the member makes it panic. The next one accepts it, with other data.
 func TestRestoreByHand(t *testing.T) {
 	f := newFixture(t)

@@ -243,14 +243,21 @@ func (c *Cluster) left(p *process) {
 	}
 }
 
-// server finds the process at the peer URL of a member; nil if it is not up.
+// server finds the process at the peer URL of a member; nil if it is not up. The only voter needs no
+// peer, so its server leads at any address (seen with 3.7, forced on a copy of another member's data).
 func (c *Cluster) server(m *states.Member) *process {
 	for _, p := range c.procs {
-		if p.disk.member == m.ID && p.node.Address == m.Address {
+		if p.disk.member == m.ID && (p.node.Address == m.Address || !m.Learner && c.voters() == 1) {
 			return p
 		}
 	}
 	return nil
+}
+
+// isAtPeerURL reports whether the other servers find this one.
+func (c *Cluster) isAtPeerURL(p *process) bool {
+	m := find(c.members(), p.disk.member)
+	return m != nil && m.Address == p.node.Address
 }
 
 func find(members []states.Member, id uint64) *states.Member {

@@ -110,7 +110,7 @@ func (p *process) update(id uint64, url string) error {
 			if q := c.server(m); q != nil {
 				clients = q.clientURLs()
 			}
-			m.Encryption = states.EncryptionOf([]string{url}, clients)
+			m.Address, m.Encryption = host(url), states.EncryptionOf([]string{url}, clients)
 			return members
 		})
 		return nil

@@ -40,8 +40,8 @@ func TestDataOfAnotherCluster(t *testing.T) {
 	if err != nil || a.ClusterID == f.Clusters()[0].ID() {
 		t.Fatal(a, err)
 	}
-	if _, err := f.node("i-1").Etcd().Status(t.Context(), endpoint("i-3")); err == nil {
-		t.Fatal("it serves at an address that its cluster does not know")
+	if s, err := f.node("i-1").Etcd().Status(t.Context(), endpoint("i-3")); err != nil || s.ClusterID != a.ClusterID || s.Leader != s.MemberID {
+		t.Fatal("the only voter of a cluster does not lead at another address", s, err)
 	}
 	if _, healthy, _ := f.Clusters()[0].Voters(); healthy != 2 || len(f.Incidents()) != 0 {
 		t.Fatal(healthy, f.Incidents())

@@ -143,7 +143,7 @@ func (c *Cluster) replicate(now time.Time) bool {
 	changed, following := false, 0
 	for _, p := range c.procs {
 		m := find(c.members(), p.disk.member)
-		if c.leader == nil || m == nil || m.Address != p.node.Address || !c.world.linked(c.leader, p) {
+		if c.leader == nil || m == nil || p != c.leader && !(c.isAtPeerURL(p) && c.isAtPeerURL(c.leader)) || !c.world.linked(c.leader, p) {
 			changed = p.lose(c, now) || changed
 			continue
 		}

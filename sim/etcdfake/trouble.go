@@ -65,8 +65,8 @@ func (w *World) LoseDisk(instanceID string) {
 }
 
 // CopyDisk replaces the data directory of an instance by a copy of another's, like a volume that was made from a snapshot of the wrong
-// instance, or an image that contains data. A running server crashes. A server on a copy reports its cluster on the peer port and never
-// leads; in etcd the only voter of a cluster would lead, whatever its address.
+// instance, or an image that contains data. A running server crashes. A server on a copy reports its cluster on the peer port, and
+// leads only if it is the only voter.
 func (w *World) CopyDisk(from, to string) {
 	w.Crash(to)
 	source, target := w.find(from), w.find(to)
