@@ -199,8 +199,10 @@ func (t *turn) isStoppedOutside(m *Member) bool {
 // isListedElsewhere reports whether the member list has this member at another address, which its daemon corrects.
 func (t *turn) isListedElsewhere() bool {
 	me, listed := t.Cluster.Member(t.Local().MemberID)
-	differs := listed && t.Self.Address != "" && me.Address != t.Self.Address && me.Name == t.Self.ID
-	// A terminating instance waits for a successor, whatever its data is, and that must be able to join it.
+	if !listed || t.Self.Address == "" || me.Address == t.Self.Address || me.Name != t.Self.ID {
+		return false
+	}
+	// A terminating instance waits until its replacement has joined, whatever data its server runs on.
 	isLastVoter := t.State == Leaving && len(votersIn(t.Cluster.Members)) == 1 && t.Group.Known == Yes && !t.leadsAsAnother()
-	return differs && (t.origin() == continues || isLastVoter) && !t.Process.Minor.Less(firstPaddedLog) // 2.3 has another API
+	return (t.origin() == continues || isLastVoter) && !t.Process.Minor.Less(firstPaddedLog) // 2.3 has another API
 }

@@ -113,8 +113,9 @@ func (t *turn) mayHaveTwin() bool {
 	return listed && in.State != InstanceStopped && in.State != InstanceTerminated
 }
 
-// leadsAsAnother reports whether the server was forced on the data of another member, while a voter that
-// this instance knew is left. It expels that voter, and nobody can join it: etcd keeps the peer URL of the copy.
+// leadsAsAnother reports whether the server is the only voter under another member's peer URL, while another
+// recorded voter may return. etcd keeps that URL if it is forced on a copy of that member's data. No instance can
+// join such a server, and it makes the other voters exit.
 func (t *turn) leadsAsAnother() bool {
 	voters := votersIn(t.Cluster.Members)
 	if !t.runsListed() || len(voters) != 1 || !voters.Has(t.Disk.Member) || t.Self.Address == "" || t.Group.Known != Yes {

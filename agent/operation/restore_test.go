@@ -214,7 +214,8 @@ func TestRestore_LetsTheDaemonsPreferALateArchive(t *testing.T) {
 	}
 }
 
-// So can a history that the cluster has begun after a gap. The daemons must not prefer it to one that was chosen.
+// A history that begins after a gap can get its first snapshot after the plan. The daemons restore it, unless
+// the operator has chosen a point or another history.
 func TestRestore_LetsTheDaemonsPreferALateHistory(t *testing.T) {
 	id := archive.ClusterID(oldCluster)
 	for target, isNewest := range map[archive.Target]bool{

@@ -36,7 +36,7 @@ type Node struct {
 	former  *disk            // what was reviewed last: somebody can have a copy
 	proc    *process         // nil if none runs
 	last    states.Process   // what Inspect answers
-	exits   [supervisors]int // its count of exits in a row
+	exits   [supervisors]int // exits in a row, as each daemon counts them
 	off     bool
 	volumes int // how often its disk was replaced
 	boots   int // how often it was powered off
