@@ -108,10 +108,12 @@ func (t *turn) lastList(instance string) []Member {
 // It has neither if its instance is gone, is in that list, or answers as another member or as none.
 func (t *turn) isElsewhere(v Voter) bool {
 	list := t.lastList(v.Instance)
-	if v.Instance == t.Self.ID || hasInstance(t.Cluster.Members, v.Instance) {
-		return false
-	}
-	return t.Group.gone(v.Instance) == "" && (list == nil || hasVoter(list, v))
+	return t.isUnlisted(v.Instance) && (list == nil || hasVoter(list, v))
+}
+
+// isUnlisted reports whether another instance may still exist, and the member list lacks it.
+func (t *turn) isUnlisted(instance string) bool {
+	return instance != t.Self.ID && !hasInstance(t.Cluster.Members, instance) && t.Group.gone(instance) == ""
 }
 
 // mayRegroup reports whether this member, which the member list lacks, may still be a quorum of
@@ -136,15 +138,16 @@ func (t *turn) isOutvoted() bool {
 }
 
 // votersElsewhere returns the voters that the servers outside the member list have shown: raft elects
-// a leader only among those. The group stands for a list that is unknown. It counts as large as it
-// wants to be, because one answer of Auto Scaling can omit an instance.
+// a leader only among those. A learner's list counts too: it may be the only one that shows a recent
+// removal. The group stands for a list that is unknown. It counts as large as it wants to be, because
+// one answer of Auto Scaling can omit an instance.
 func (t *turn) votersElsewhere() (sets []VoterSet) {
 	group, unknown := t.groupVoters(), t.Disk.KnownVoters == ""
 	for len(group) < t.Group.Desired {
 		group = append(group, Voter{Instance: "i-omitted-" + strconv.Itoa(len(group))})
 	}
 	for _, v := range group {
-		if t.isElsewhere(v) {
+		if t.isUnlisted(v.Instance) {
 			list := t.lastList(v.Instance)
 			sets, unknown = append(sets, votersIn(list)), unknown || list == nil
 		}
