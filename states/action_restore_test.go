@@ -16,3 +16,20 @@ func TestRestoreData_UsesClusterIDOnce(t *testing.T) {
 		}
 	}
 }
+
+// The tokens have no time, like that of a claim that the leader has created again.
+func TestRestoredData_SurvivesReadsOfReplacedClaims(t *testing.T) {
+	for cluster, isLater := range map[string]bool{"6": false, "7": false, "9": true} {
+		d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "state Bootstrapping", "archive stopped", "group desired 1: i-a running",
+			"claim pending releaseetcd-i-a-9: i-a", "restores 6", "disk empty", "process stopped", "tick 1m", "fresh", "polled")
+		d.o.Claim.Record.Replaced = []uint64{6, 7}
+		if got := d.decide(t); !contains[RestoreData](got) {
+			t.Fatalf("no restore: %s", got.Why)
+		}
+		d.o.Archive.Replaced = 7
+		got := d.with(t, "disk member 3.7 restored cluster=8", "claim formed "+cluster+" releaseetcd: i-b").decide(t)
+		if contains[SetAsideData](got) != isLater {
+			t.Errorf("claim of cluster %s: %s, commands %v", cluster, got.Why, got.Commands)
+		}
+	}
+}

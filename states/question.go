@@ -42,6 +42,18 @@ type memory struct {
 	withdrawal withdrawal
 	launches   launches
 	unapproved uint64 // the last cluster whose claim has asked for an approval
+
+	predecessors [maxReplaced]uint64 // the clusters that this daemon's last restore replaces
+}
+
+// noteRestore remembers which clusters a restore replaces.
+func (m *memory) noteRestore(commands []Command) {
+	for _, c := range commands {
+		if restore, ok := c.(RestoreData); ok && !restore.Stage {
+			clear(m.predecessors[:])
+			copy(m.predecessors[:], last(restore.Replaced, maxReplaced))
+		}
+	}
 }
 
 // server is one run of etcd.

@@ -68,7 +68,7 @@ func (t *turn) asOnlyMember() *turn {
 }
 
 // isRestoredTooLate reports whether the instances have formed another cluster while this one restored
-// its data. The claim that the restore has replaced proves nothing: a read can be stale.
+// its data. The claims that the restore has replaced prove nothing: a read can be stale by several changes.
 func (t *turn) isRestoredTooLate() bool {
 	d, c := &t.Disk, &t.Claim
 	if !d.isNewlyRestored() || c.Known != Yes || c.Exists != Yes || c.Foreign != "" {
@@ -78,7 +78,7 @@ func (t *turn) isRestoredTooLate() bool {
 		return false
 	}
 	claimed := c.Record.Cluster(t.PeerTLS, t.PeerPort)
-	return claimed != d.Cluster && claimed != t.Archive.Replaced
+	return claimed != d.Cluster && !slices.Contains(t.predecessors[:], claimed)
 }
 
 // joinedTooLate reports whether this instance never became a voter of its cluster, and another one has the
