@@ -155,7 +155,23 @@ func (t *turn) votersElsewhere() (sets []VoterSet) {
 	if unknown {
 		sets = append(sets, group)
 	}
+	// A recorded voter can be detached or on standby, and have applied removals that the record lacks.
+	remaining := t.withoutGone(t.recordedVoters())
+	for _, v := range remaining {
+		switch list := t.lastList(v.Instance); {
+		case !t.isElsewhere(v):
+		case list == nil:
+			sets = append(sets, remaining)
+		default:
+			sets = append(sets, votersIn(list))
+		}
+	}
 	return sets
+}
+
+// withoutGone returns the voters that remain once a leader has removed the terminated ones.
+func (t *turn) withoutGone(voters VoterSet) VoterSet {
+	return slices.DeleteFunc(slices.Clone(voters), func(v Voter) bool { return t.Group.gone(v.Instance) != "" })
 }
 
 // mayBeElsewhere reports whether a quorum of these voters may be outside the member list.
@@ -242,8 +258,7 @@ func (t *turn) mayContinueElsewhere(voters VoterSet) bool {
 // mayHaveShrunkElsewhere reports whether the voters outside the member list are a quorum if they have
 // removed the terminated ones. One that waits for its replacement does not count.
 func (t *turn) mayHaveShrunkElsewhere(voters VoterSet) bool {
-	remaining := slices.DeleteFunc(slices.Clone(voters), func(v Voter) bool { return t.Group.gone(v.Instance) != "" })
-	return remaining.IsQuorum(func(v Voter) bool {
+	return t.withoutGone(voters).IsQuorum(func(v Voter) bool {
 		in, _ := t.Group.Instance(v.Instance)
 		return (in.Leaving || !in.Unhealthy) && t.isElsewhere(v)
 	})
