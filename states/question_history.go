@@ -146,6 +146,9 @@ func (t *turn) votersElsewhere() (sets []VoterSet) {
 	for len(group) < t.Group.Desired {
 		group = append(group, Voter{Instance: "i-omitted-" + strconv.Itoa(len(group))})
 	}
+	if len(group) == 1 && group[0].Instance == t.Self.ID { // alone it would always be a quorum, while the voters wait for it to join
+		group = append(group, t.possibleVoters()...)
+	}
 	for _, v := range group {
 		if t.isUnlisted(v.Instance) {
 			list := t.lastList(v.Instance)
@@ -269,16 +272,20 @@ func (t *turn) mayJoinFork() bool {
 	return !t.continuesOldCluster() && (t.mayContinueElsewhere(t.claimedVoters()) || t.claimIsUnread() && t.groupMayContinueElsewhere())
 }
 
-// groupMayContinueElsewhere stands in for a claim that cannot be read. Any other instance may be a
-// voter, also a terminating one: its lifecycle hook holds it while the quorum needs it.
+// groupMayContinueElsewhere stands in for a claim that cannot be read.
 func (t *turn) groupMayContinueElsewhere() bool {
-	var others VoterSet
+	return t.mayContinueElsewhere(t.groupVoters()) || t.mayBeElsewhere(t.possibleVoters())
+}
+
+// possibleVoters returns the other instances of the group. A terminating one may be a voter too: its
+// lifecycle hook holds it while the quorum needs it.
+func (t *turn) possibleVoters() (others VoterSet) {
 	for i := range t.Group.Instances {
 		if in := &t.Group.Instances[i]; in.ID != t.Self.ID && (in.InGroup || in.Leaving) && in.State != InstanceTerminated {
 			others = append(others, Voter{Instance: in.ID})
 		}
 	}
-	return t.mayContinueElsewhere(t.groupVoters()) || t.mayBeElsewhere(others)
+	return others
 }
 
 // rivalAge is how long the answer of a peer proves that it has its data: longer than two pauses
