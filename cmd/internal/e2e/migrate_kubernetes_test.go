@@ -51,6 +51,7 @@ type controlPlane struct {
 	machine *neighbour
 	api     atomic.Pointer[kubernetes]
 	ledger  ledger
+	pause   sync.Mutex // holds the client between two writes
 	stop    func()
 }
 
@@ -84,7 +85,9 @@ func startControlPlane(s *site) *controlPlane {
 	var writing sync.WaitGroup
 	writing.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
+			p.pause.Lock()
 			_ = p.create(ctx, p.api.Load()) // only acknowledged writes count
+			p.pause.Unlock()
 		}
 	})
 	p.stop = func() { cancel(); writing.Wait() }
@@ -140,16 +143,38 @@ func (p *controlPlane) joinAndLoseGroup(plan, preflight, trust, cleanUp string) 
 	p.awaitJoined()
 	p.run(hosts.Replace(cleanUp), 1, "still runs, and would join again")
 
-	instances := p.Look(p.t.Context()).InService()
-	for _, in := range instances {
-		p.must(p.Freeze(in.ID)) // so that none leaves by itself
-	}
+	p.freezeAfterRenewal()
 	_, err := autoscaling.NewFromConfig(p.AWS("operator")).DeleteAutoScalingGroup(p.t.Context(),
 		&autoscaling.DeleteAutoScalingGroupInput{AutoScalingGroupName: aws.String("releaseetcd"), ForceDelete: aws.Bool(true)})
 	p.must(err)
 	p.writes(p.api.Load())
 	p.run(hosts.Replace(cleanUp), 0, `(?s)(removed i-.*){2}The group has left`)
 	p.run(state, 0, unchanged)
+	p.await(fmt.Sprint("etcdctl get any --rev ", p.ledger.newest()), 1, "has been compacted")
+}
+
+// freezeAfterRenewal ends the archive with a write that is then overwritten, as the API server's lease is
+// every 10 s. After a compaction, the next group cannot prove that the cluster has had this write.
+func (p *controlPlane) freezeAfterRenewal() {
+	ctx := p.t.Context()
+	p.pause.Lock()
+	defer p.pause.Unlock()
+	p.run("etcdctl put renewed 1", 0, "OK")
+	eventually(ctx, p.t, func() error { return p.Archived(ctx) })
+	for _, in := range p.Look(ctx).InService() {
+		p.must(p.Freeze(in.ID)) // so that none leaves by itself
+	}
+	p.await("etcdctl put renewed 2", 0, "OK") // the old members elect a leader
+}
+
+// reviewFirstFolder follows the remedy of data_kept for the archive of the lost group.
+func (p *controlPlane) reviewFirstFolder() {
+	const kept = "etcd-appliance kept --data-dir . --archive s3://backups/releaseetcd "
+	listed := regexp.MustCompile(`(\w+) +archive +may have writes`)
+	p.await(kept+"list", 0, listed.String())
+	folder := listed.FindStringSubmatch(p.run(kept+"list", 0, listed.String()))[1]
+	p.run(kept+"diff --spool-dir . "+folder, 0, `^(/registry/leases/.*\n)?renewed  "1"  \(cluster: "2".*\n.*has compacted revision`)
+	p.run(kept+"delete "+folder, 0, "Dismissed")
 }
 
 func (p *controlPlane) joinAndFinish(finish, leave string) {
@@ -162,6 +187,7 @@ func (p *controlPlane) joinAndFinish(finish, leave string) {
 	})
 	p.launchJoining()
 	p.awaitJoined()
+	p.reviewFirstFolder()
 	p.await(fmt.Sprint("etcdctl get any --rev ", p.ledger.newest()), 1, "has been compacted") // by the group, which leads
 	p.await("etcd-appliance archive verify --stack releaseetcd", 0, "the running cluster has the same data")
 	p.run(strings.TrimSpace(finish)+" --observe 2s", 1, `(?s)old\d .*: \d+ requests, [1-9].*nothing was changed`)
