@@ -234,7 +234,21 @@ func (t *turn) hasLostVoters() bool {
 		// Any instance may have been a voter, and an answer of Auto Scaling can lack one.
 		return t.Group.Known != Yes || t.Group.Desired > 1 || t.mayBeElsewhere(t.groupVoters())
 	}
-	return !t.Cluster.continuesVoters(recorded) && (t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters()) || t.hasRivalSince(time.Time{}))
+	if t.Cluster.continuesVoters(recorded) {
+		return false
+	}
+	mayHaveRival := t.hasUnaskedVoter(t.Process.Started) || t.hasRivalSince(time.Time{})
+	return mayHaveRival || t.mayContinueElsewhere(recorded) || t.mayBeElsewhere(t.claimedVoters())
+}
+
+// hasUnaskedVoter reports whether a recorded voter outside the member list was not queried since a
+// time. It may have been forced too, and then it needs no other voter for a quorum.
+func (t *turn) hasUnaskedVoter(since time.Time) bool {
+	return slices.ContainsFunc(t.recordedVoters(), func(v Voter) bool {
+		in, _ := t.Group.Instance(v.Instance)
+		asked := t.Polled.After(since) && slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID })
+		return !asked && in.Up() && t.isUnlisted(in.ID)
+	})
 }
 
 // mayContinueElsewhere reports whether these voters, or their successors, may be a quorum outside the

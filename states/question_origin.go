@@ -57,7 +57,20 @@ func (t *turn) wouldFork() bool {
 	}
 	// Only the claim shows voters that have replaced all recorded ones. Discovering waits for it, and Leaving does not.
 	mayHaveSuccessors := t.hasSuccessors() || t.Ending.Terminating == Yes && t.claimIsUnread()
-	return mayHaveSuccessors || t.asOnlyMember().mayContinueElsewhere(recorded)
+	return mayHaveSuccessors || t.mayHaveForcedPeer() || t.asOnlyMember().mayContinueElsewhere(recorded)
+}
+
+// mayHaveForcedPeer reports whether another server may be the only voter of this cluster. Leaving does
+// not wait for the peers, so only their responses count there.
+func (t *turn) mayHaveForcedPeer() bool {
+	if t.State != Leaving && t.asOnlyMember().hasUnaskedVoter(t.Process.Exited) {
+		return true
+	}
+	return slices.ContainsFunc(t.Peers, func(p Peer) bool {
+		voters := votersIn(p.Members)
+		isOnlyVoter := len(voters) == 1 && voters[0].Instance == p.InstanceID
+		return isOnlyVoter && p.Answers == Yes && p.ClusterID == t.Disk.Cluster
+	})
 }
 
 // asOnlyMember returns the turn with the member list that a server on forced data would show.
