@@ -127,3 +127,14 @@ func TestListSelfInClaim_WaitsWhileClaimedServerMayRun(t *testing.T) {
 		}
 	}
 }
+
+// A start that fails on a full disk counts as no exit.
+func TestClaim_IsReadWhileServerStaysDown(t *testing.T) {
+	for down, reads := range map[string]bool{"1s": false, "11s": true} {
+		d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "state Running", "disk member 3.7 joined", "process stopped",
+			"claim formed 7 releaseetcd-i-a-1: i-b", "tick "+down).decide(t)
+		if (d.Needs.Zone != 0) != reads {
+			t.Errorf("down for %s: needs %v", down, d.Needs)
+		}
+	}
+}

@@ -49,3 +49,15 @@ func TestRecover_NotFromUncomparedDataRestoredByHand(t *testing.T) {
 		}
 	}
 }
+
+// Discovering does not query the members, so their responses are from an earlier attempt to join.
+func TestQuorumLoss_AdvisesNoRecoveryFromOldResponses(t *testing.T) {
+	for age, want := range map[string]Remedy{"1s": {Recover, "i-a"}, "2m": {Action: CheckOthers}} {
+		d := newCase(t, "daemon i-d of releaseetcd wants 3.7 has 3.7", "state Discovering", "disk empty", "process stopped",
+			"group desired 3: i-a running, i-b terminated, i-c terminated, i-d running",
+			"members no-quorum", "remaining members: i-a applied 90, i-b, i-c", "tick "+age)
+		if text, got := d.currentTurn().describeQuorumLoss(); got != want {
+			t.Errorf("after %s: %v: %s", age, got, text)
+		}
+	}
+}
