@@ -17,7 +17,7 @@ func TestRestoreData_UsesClusterIDOnce(t *testing.T) {
 	}
 }
 
-// The tokens have no time, like that of a claim that the leader has created again.
+// A claim that the leader has created again has no time in its token, so only cluster IDs show the order.
 func TestRestoredData_SurvivesReadsOfReplacedClaims(t *testing.T) {
 	for cluster, isLater := range map[string]bool{"6": false, "7": false, "9": true} {
 		d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "state Bootstrapping", "archive stopped", "group desired 1: i-a running",
