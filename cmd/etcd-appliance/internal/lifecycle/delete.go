@@ -86,32 +86,45 @@ func (d *deletion) check(ctx context.Context) error {
 	case k.isBusy() && k.is("UPDATE_"):
 		return refuse("wait for it with etcd-appliance update --stack "+k.name, "an update of %s is in progress", k.name)
 	}
-	if err := d.checkNoMigration(ctx, k, d.group); err != nil || !d.keepsWrites() {
+	if err := d.checkNoMigration(ctx, k, d.group); err != nil || d.Purge || d.Force {
 		return err
 	}
-	if d.left.bucket == "" {
+	switch {
+	case d.group.isEmpty() && d.keepsArchive(): // an earlier run may have stopped the members
+		_, err := d.newestArchived(ctx)
+		return err
+	case d.group.isEmpty():
+		return nil
+	case d.left.bucket == "":
 		return refuse("take a snapshot (docs/backups.md#snapshot-files), and add --force or --purge", "%s has no archive, so all its data would be lost", k.name)
-	}
-	if !k.isMonitored() {
+	case !k.isMonitored():
 		return refuse("check the archive with etcd-appliance archive verify --stack "+k.name+forceHint, "without CloudWatch, the state of the archive is unknown")
 	}
 	if _, err := d.newestArchived(ctx); err != nil {
-		return refuse("see etcd-appliance archive list --stack "+k.name+forceHint, "the archive cannot bring all data back: %w", err)
+		return err
 	}
 	return d.checkOverrides()
 }
 
-// newestArchived returns what a new cluster would restore.
+// keepsArchive reports whether the stack has an archive that a new cluster is to restore.
+func (d *deletion) keepsArchive() bool {
+	return !d.Purge && d.left.bucket != "" && d.stack.isComplete()
+}
+
+// newestArchived returns what a new cluster would restore, or why that lacks data.
 func (d *deletion) newestArchived(ctx context.Context) (*archive.Plan, error) {
 	store, err := connect.Archive(ctx, d.archiveURL())
-	if err != nil {
-		return nil, err
+	var plan *archive.Plan
+	if err == nil {
+		plan, err = archive.NewPlan(ctx, store, archive.Target{})
 	}
-	plan, err := archive.NewPlan(ctx, store, archive.Target{})
 	if err == nil && len(plan.Missing()) > 0 {
 		err = errors.New(list(plan.Missing()))
 	}
-	return plan, err
+	if err != nil {
+		return nil, refuse("see etcd-appliance archive list --stack "+d.stack.name+forceHint, "the archive cannot bring all data back: %w", err)
+	}
+	return plan, nil
 }
 
 func (d *deletion) archiveURL() string { return "s3://" + d.left.bucket + "/" + d.stack.cluster() }
@@ -159,7 +172,7 @@ func (d *deletion) apply(ctx context.Context) error {
 			return err
 		}
 	}
-	if !d.Purge && !d.group.isEmpty() && d.left.bucket != "" && k.isComplete() {
+	if d.keepsArchive() && !d.group.isEmpty() {
 		if err := d.drain(ctx); err != nil {
 			return err
 		}
@@ -223,9 +236,12 @@ func (d *deletion) drain(ctx context.Context) error {
 		return err
 	}
 	plan, err := d.newestArchived(ctx)
-	if err != nil {
-		d.say("warning: the archive cannot bring all data back: %v", err)
+	switch {
+	case err != nil && d.Force:
+		d.say("warning: %v", err)
 		return nil
+	case err != nil: // the stack stays, so that the next run checks again
+		return fmt.Errorf("the members have stopped, but the stack is not deleted: %w", err)
 	}
 	d.say("The archive ends at revision %d of %s UTC.", plan.Revision, operator.UTC(plan.Time))
 	if time.Since(begun) >= hookTimeout {

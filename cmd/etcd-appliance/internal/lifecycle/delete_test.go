@@ -115,3 +115,18 @@ func TestDelete_NamesAnUpdateThatEndsTheOverrides(t *testing.T) {
 	d.expect(d.delete(Deletion{Force: true}), "etcd-appliance create prod\n")
 	d.expect(d.create(), "etcd 3.7.*the existing "+*key.KeyMetadata.Arn+".*https://")
 }
+
+// The members have stopped by then, so only the exit code shows that the data cannot come back.
+func TestDelete_FailsIfArchiveIsIncompleteAfterMembersStop(t *testing.T) {
+	d := newDesk(t)
+	d.running("Tls=off")
+	bucket := d.stack().retained().bucket
+	d.session.Out = actAt{&d.out, "Stopping the members", func() {
+		_, err := s3.NewFromConfig(d.session.aws, forS3).DeleteObject(d.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String(snapshot)})
+		d.must(err)
+	}}
+	d.expect(d.delete(Deletion{}), "!the stack is not deleted: the archive cannot bring all data back.*archive list")
+	d.expect(d.delete(Deletion{}), "!^the archive cannot bring all data back.*--force")
+	d.put(bucket, snapshot)
+	d.expect(d.delete(Deletion{}), "prod is deleted")
+}
