@@ -21,7 +21,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // update is the plan for a change of a stack.
@@ -62,11 +61,12 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 			return err
 		}
 		defer s.discard(ctx, u.changes)
-		if err := u.checkChanges(); err != nil {
+		if err := u.checkChanges(ctx); err != nil {
 			return err
 		}
 	}
 	if !u.changesStack() && !u.dropsTag() {
+		u.describeCapacity()
 		s.say("Nothing to change in %s.", k.name)
 		return nil
 	}
@@ -171,28 +171,6 @@ func (u *update) differences() []string {
 	return differences(u.stack.parameters, p)
 }
 
-// checkSize refuses a scale-in that can cost the quorum. Auto Scaling picks the instances without
-// regard to their members' health.
-func (u *update) checkSize(ctx context.Context) error {
-	from, to := u.stack.parameters.size(), u.parameters.size()
-	switch {
-	case to < states.Quorum(from):
-		return refuse("see docs/operations.md#scale", "%d instances are no quorum of the current %d", to, from)
-	case to < 3 && u.parameters["EtcdVersion"] != u.stack.parameters["EtcdVersion"]:
-		return refuse("add --instances 3", "an upgrade of etcd needs 3 or 5 instances")
-	case to >= from || !u.stack.isMonitored():
-		return nil
-	}
-	v, err := u.survey(ctx, u.stack)
-	if err == nil && !v.Healthy {
-		err = errors.New(list(v.Problems))
-	}
-	if err != nil {
-		return refuse("see etcd-appliance status --stack "+u.stack.name, "only a healthy cluster can shrink safely: %w", err)
-	}
-	return nil
-}
-
 // planSoftware checks that the release and the image fit the instance type.
 func (u *update) planSoftware(ctx context.Context) error {
 	before, p := u.stack.parameters, u.parameters
@@ -236,7 +214,7 @@ func (u *update) changesStack() bool {
 	return u.changes != nil && !u.changes.isEmpty && (len(u.changes.resources)+len(u.differences()) > 0 || !u.template.isStored)
 }
 
-func (u *update) checkChanges() error {
+func (u *update) checkChanges(ctx context.Context) error {
 	if !u.changesStack() {
 		return nil
 	}
@@ -244,6 +222,9 @@ func (u *update) checkChanges() error {
 	if _, isAsked := u.asked["Ami"]; before != after && after != "" && !isAsked && !u.takesNewImage() {
 		return refuse("add --image latest to take it, or --release "+OwnRelease+" for a release and a template that keep the image",
 			"the template of %s is older, and any update would replace its image %s with %s", u.stack.name, before, after)
+	}
+	if err := u.checkCapacity(ctx); err != nil {
+		return err
 	}
 	return u.changes.checkKeepsData(u.parameters)
 }
@@ -258,6 +239,7 @@ func (u *update) describePlan() {
 	for _, line := range u.differences() {
 		u.show("Sets", "%s", line)
 	}
+	u.describeCapacity()
 	if !u.template.isStored {
 		u.show("Sets", "the template of etcd-appliance %s, which undoes any edits", u.Version)
 	}

@@ -86,6 +86,26 @@ func TestUpdate_RefusesWhatEndangersData(t *testing.T) {
 	}
 }
 
+func TestUpdate_CountsInstancesThatWereAddedOutsideTheStack(t *testing.T) {
+	d := newDesk(t)
+	d.running("InstanceCount=1", "Tls=off")
+	scale := func(n int32) {
+		_, err := autoscaling.NewFromConfig(d.session.aws).UpdateAutoScalingGroup(t.Context(), &autoscaling.UpdateAutoScalingGroupInput{
+			AutoScalingGroupName: aws.String(groupName), MinSize: &n, MaxSize: aws.Int32(6), DesiredCapacity: &n,
+		})
+		d.must(err)
+	}
+	scale(5)
+	d.session.DryRun = true
+	d.expect(d.update(set("InstanceCount=1")), "keeps its desired capacity of 5.*Nothing to change")
+	d.expect(d.update(set("ClientCidr2=10.1.0.0/16")), "keeps its desired capacity of 5.*dry run")
+	d.expect(d.update(set("InstanceType=m7i.large")), "!1 instances are no quorum of the current 5")
+	d.expect(d.update(set("InstanceCount=3")), "!only a healthy cluster can shrink")
+	d.expect(d.update(set("InstanceCount=5", "InstanceType=m7i.large")), "InstanceCount from 1 to 5.*dry run")
+	scale(0)
+	d.expect(d.update(set("InstanceType=m7i.large")), "Sets +the group's desired capacity from 0 to 1")
+}
+
 func TestChangeSet_TellsReplacementFromRefresh(t *testing.T) {
 	for needs, isRefused := range map[types.RequiresRecreation]bool{"Conditionally": false, "Always": true} {
 		c := changeSet{resources: []types.ResourceChange{{
