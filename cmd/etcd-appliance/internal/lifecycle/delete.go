@@ -47,9 +47,6 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 	if d.stack == nil {
 		return cmp.Or(err, s.missing(r.Name))
 	}
-	if d.group, err = s.groupOf(ctx, d.stack); err != nil {
-		return err
-	}
 	if d.left, err = s.existing(ctx, d.stack.retained()); err != nil {
 		return err
 	}
@@ -58,10 +55,7 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		d.showKept()
 		return nil
 	}
-	if d.overrides, err = s.overridesOf(ctx, d.stack, d.group); err != nil && d.keepsWrites() {
-		return err
-	}
-	if err := d.check(ctx); err != nil {
+	if err := d.plan(ctx); err != nil {
 		return err
 	}
 	d.describePlan()
@@ -69,6 +63,17 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		return err
 	}
 	return d.apply(ctx)
+}
+
+// plan reads the group, and refuses if the deletion is unsafe.
+func (d *deletion) plan(ctx context.Context) (err error) {
+	if d.group, err = d.groupOf(ctx, d.stack); err != nil {
+		return err
+	}
+	if d.overrides, err = d.overridesOf(ctx, d.stack, d.group); err != nil && d.keepsWrites() {
+		return err
+	}
+	return d.check(ctx)
 }
 
 // keepsWrites reports whether the deletion must prove that the instances have nothing that the archive lacks.
@@ -162,9 +167,13 @@ func (d *deletion) showRetained(verb func(resource string) string) {
 }
 
 func (d *deletion) apply(ctx context.Context) error {
-	k := d.stack
 	// The prompt can have been open for long.
-	if err := d.checkNoMigration(ctx, k, d.group); err != nil {
+	k, err := d.describe(ctx, aws.ToString(d.stack.StackId))
+	if k == nil {
+		return cmp.Or(err, d.missing(d.stack.name))
+	}
+	d.stack = k
+	if err := d.plan(ctx); err != nil {
 		return err
 	}
 	if d.keepsWrites() && aws.ToInt32(d.group.DesiredCapacity) > 0 {

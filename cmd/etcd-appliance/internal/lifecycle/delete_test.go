@@ -130,3 +130,16 @@ func TestDelete_FailsIfArchiveIsIncompleteAfterMembersStop(t *testing.T) {
 	d.put(bucket, snapshot)
 	d.expect(d.delete(Deletion{}), "prod is deleted")
 }
+
+func TestDelete_RefusesWhatHasBecomeUnsafeDuringThePrompt(t *testing.T) {
+	d := newDesk(t)
+	key, err := kms.NewFromConfig(d.session.aws).CreateKey(t.Context(), &kms.CreateKeyInput{KeySpec: "RSA_2048", KeyUsage: "SIGN_VERIFY"})
+	d.must(err)
+	d.running("Tls=off")
+	before := d.instances()
+	d.session.Out = actAt{&d.out, "the hosted zone", func() { d.tag(effects.KeyTag, *key.KeyMetadata.Arn) }}
+	d.expect(d.delete(Deletion{}), "!Keeps +the hosted zone.*would serve the data without TLS")
+	if d.instances() != before {
+		t.Errorf("the instances were %s, and are %s", before, d.instances())
+	}
+}

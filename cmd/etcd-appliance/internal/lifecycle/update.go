@@ -295,6 +295,9 @@ func (u *update) execute(ctx context.Context) (*stack, error) {
 			return nil, err
 		}
 	}
+	if err := u.checkSizeAgain(ctx); err != nil {
+		return nil, err
+	}
 	before, after := u.stack.parameters, u.parameters
 	if before["AuthorityKeyArn"] != after["AuthorityKeyArn"] || before["OperatorRole"] != after["OperatorRole"] {
 		if err := u.allowSigners(ctx, u.stack, after, before["OperatorRole"]); err != nil {

@@ -27,6 +27,18 @@ func (u *update) checkCapacity(ctx context.Context) error {
 	return nil
 }
 
+// checkSizeAgain repeats both checks, because the prompt can have been open for long. CloudFormation
+// notices only changes of the stack.
+func (u *update) checkSizeAgain(ctx context.Context) (err error) {
+	if u.group, err = u.groupOf(ctx, u.stack); err != nil {
+		return err
+	}
+	if err := u.checkSize(ctx); err != nil {
+		return err
+	}
+	return u.checkCapacity(ctx)
+}
+
 // checkScaleIn refuses a scale-in that can cost the quorum. Auto Scaling picks the instances without
 // regard to their members' health.
 func (u *update) checkScaleIn(ctx context.Context, from int) error {

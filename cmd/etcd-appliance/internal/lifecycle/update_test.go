@@ -22,6 +22,14 @@ func (d *desk) tag(key, value string) {
 	d.must(err)
 }
 
+// scale changes the size of the group outside the stack.
+func (d *desk) scale(n int32) {
+	_, err := autoscaling.NewFromConfig(d.session.aws).UpdateAutoScalingGroup(d.Context(), &autoscaling.UpdateAutoScalingGroupInput{
+		AutoScalingGroupName: aws.String(groupName), MinSize: &n, MaxSize: aws.Int32(6), DesiredCapacity: &n,
+	})
+	d.must(err)
+}
+
 func set(assignments ...string) Request { return Request{Set: assignments} }
 
 func TestUpdate_ReplacesInstancesOnlyIfItSaysSo(t *testing.T) {
@@ -89,21 +97,25 @@ func TestUpdate_RefusesWhatEndangersData(t *testing.T) {
 func TestUpdate_CountsInstancesThatWereAddedOutsideTheStack(t *testing.T) {
 	d := newDesk(t)
 	d.running("InstanceCount=1", "Tls=off")
-	scale := func(n int32) {
-		_, err := autoscaling.NewFromConfig(d.session.aws).UpdateAutoScalingGroup(t.Context(), &autoscaling.UpdateAutoScalingGroupInput{
-			AutoScalingGroupName: aws.String(groupName), MinSize: &n, MaxSize: aws.Int32(6), DesiredCapacity: &n,
-		})
-		d.must(err)
-	}
-	scale(5)
+	d.scale(5)
 	d.session.DryRun = true
 	d.expect(d.update(set("InstanceCount=1")), "keeps its desired capacity of 5.*Nothing to change")
 	d.expect(d.update(set("ClientCidr2=10.1.0.0/16")), "keeps its desired capacity of 5.*dry run")
 	d.expect(d.update(set("InstanceType=m7i.large")), "!1 instances are no quorum of the current 5")
 	d.expect(d.update(set("InstanceCount=3")), "!only a healthy cluster can shrink")
 	d.expect(d.update(set("InstanceCount=5", "InstanceType=m7i.large")), "InstanceCount from 1 to 5.*dry run")
-	scale(0)
+	d.scale(0)
 	d.expect(d.update(set("InstanceType=m7i.large")), "Sets +the group's desired capacity from 0 to 1")
+}
+
+func TestUpdate_RefusesWhatHasBecomeUnsafeDuringThePrompt(t *testing.T) {
+	d := newDesk(t)
+	d.running("InstanceCount=1", "Tls=off", "CloudWatch=off")
+	d.session.Out = actAt{&d.out, "are all replaced", func() { d.scale(5) }}
+	d.expect(d.update(set("InstanceType=m7i.large")), "!are all replaced.*no quorum of the current 5")
+	if k := d.stack(); k.LastUpdatedTime != nil {
+		t.Errorf("the stack is %s", k.StackStatus)
+	}
 }
 
 func TestChangeSet_TellsReplacementFromRefresh(t *testing.T) {
