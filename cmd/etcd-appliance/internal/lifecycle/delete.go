@@ -76,8 +76,8 @@ func (d *deletion) plan(ctx context.Context) (err error) {
 	return d.check(ctx)
 }
 
-// keepsWrites reports whether the deletion must prove that the instances have nothing that the archive lacks.
-func (d *deletion) keepsWrites() bool { return !d.Purge && !d.Force && !d.group.isEmpty() }
+// keepsWrites reports whether the deletion must prove that a new cluster gets every write.
+func (d *deletion) keepsWrites() bool { return !d.Purge && !d.Force }
 
 const forceHint = "; to delete the cluster anyway and risk losing writes, add --force"
 
@@ -91,15 +91,13 @@ func (d *deletion) check(ctx context.Context) error {
 	case k.isBusy() && k.is("UPDATE_"):
 		return refuse("wait for it with etcd-appliance update --stack "+k.name, "an update of %s is in progress", k.name)
 	}
-	if err := d.checkNoMigration(ctx, k, d.group); err != nil || d.Purge || d.Force {
+	if err := d.checkNoMigration(ctx, k, d.group); err != nil || !d.keepsWrites() {
 		return err
 	}
 	switch {
-	case d.group.isEmpty() && d.keepsArchive(): // an earlier run may have stopped the members
-		_, err := d.newestArchived(ctx)
-		return err
-	case d.group.isEmpty():
+	case d.group.isEmpty() && !d.keepsArchive():
 		return nil
+	case d.group.isEmpty(): // only the archive is left to check
 	case d.left.bucket == "":
 		return refuse("take a snapshot (docs/backups.md#snapshot-files), and add --force or --purge", "%s has no archive, so all its data would be lost", k.name)
 	case !k.isMonitored():
@@ -176,7 +174,7 @@ func (d *deletion) apply(ctx context.Context) error {
 	if err := d.plan(ctx); err != nil {
 		return err
 	}
-	if d.keepsWrites() && aws.ToInt32(d.group.DesiredCapacity) > 0 {
+	if d.keepsWrites() && !d.group.isEmpty() && aws.ToInt32(d.group.DesiredCapacity) > 0 {
 		if err := d.awaitArchived(ctx); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -99,6 +100,12 @@ func TestDelete_KeepsWhatTagsHaveChanged(t *testing.T) {
 	d.tag(effects.KeyTag, *key.KeyMetadata.KeyId)
 	flags := "--set AuthorityKeyArn=" + *key.KeyMetadata.Arn + " --set EtcdVersion=3.7 --set Tls=on"
 	d.expect(d.delete(Deletion{}), "!without TLS.*update --stack prod "+flags+" first")
+	d.scale(0)
+	d.must(d.session.await(t.Context(), func(ctx context.Context) (bool, error) {
+		g, err := d.session.group(ctx, "prod")
+		return g.isEmpty(), err
+	}))
+	d.expect(d.delete(Deletion{}), "!without TLS")
 	d.session.DryRun = false
 	d.expect(d.delete(Deletion{Force: true}), "etcd-appliance create prod "+flags+"\n.*etcd-appliance create prod.*EtcdVersion=3.7.*Tls=on")
 	d.expect(d.create("EtcdVersion=3.7", "Tls=on", "AuthorityKeyArn="+*key.KeyMetadata.Arn), "etcd 3.7.*restored from.*https://")
