@@ -67,18 +67,23 @@ func (t *trail) read(ctx context.Context, store Store, name string) (head, error
 	h := &r.header
 	end := head{last: h.Last, since: h.Since, sum: sum, tail: h.Tail, complete: h.complete()}
 	if h.Gap {
-		*t = trail{}
-		if h.Tail != "" {
-			t.revisions = []trace{{revision: h.Last, sum: h.Tail}}
-		}
+		*t = trailOf(h)
 		return end, nil
 	}
 	r.content = content
 	if _, err = r.read(h.First-1, h.Last, t.add); err == nil || errors.Is(err, errInterrupted) || ctx.Err() != nil {
 		return end, err
 	}
-	*t = trail{} // it is damaged, which is reported elsewhere
+	*t = trailOf(h) // its events are damaged, which is reported elsewhere
 	return end, nil
+}
+
+// trailOf returns what a header alone says about the last revision.
+func trailOf(h *EventsHeader) (t trail) {
+	if h.Tail != "" {
+		t.revisions = []trace{{revision: h.Last, sum: h.Tail}}
+	}
+	return t
 }
 
 func (t *trail) add(r Revision) error {
@@ -248,8 +253,8 @@ type end struct {
 	head
 	trail
 	snapshots []Snapshot
-	// isEndUnproven is set if the cluster has the older keys, and has compacted everything that could show
-	// whether it has the last ones.
+	// isEndUnproven is set if the cluster has older keys or an older snapshot, and nothing is left that
+	// could show whether it has the last revision.
 	isEndUnproven bool
 }
 
@@ -292,9 +297,9 @@ func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
 	return &intact, err // the last object has the end
 }
 
-// sameHash compares the keys of the newest full snapshot with the cluster. It reports whether they
-// are the same; they may have been compacted.
-func (e *end) sameHash(ctx context.Context, store Store, etcd Etcd, until, largest int64) (same bool, err error) {
+// sameHash compares the keys of the newest full snapshot with the cluster. It returns its revision if
+// they are the same, or 0: they may have been compacted.
+func (e *end) sameHash(ctx context.Context, store Store, etcd Etcd, until, largest int64) (same int64, err error) {
 	for _, s := range slices.Backward(e.snapshots) {
 		if s.Revision > until {
 			continue
@@ -309,20 +314,20 @@ func (e *end) sameHash(ctx context.Context, store Store, etcd Etcd, until, large
 			want = h.Hash // of an earlier writer
 		}
 		if err != nil || want == nil || h.Size > largest {
-			return false, err
+			return 0, err
 		}
 		got, err := etcd.HashKV(ctx, want.Revision, want.Compact)
 		switch {
 		case errors.Is(err, ErrCompacted):
-			return false, nil
+			return 0, nil
 		case err != nil:
-			return false, fmt.Errorf("read the hash of revision %d: %w", want.Revision, err)
+			return 0, fmt.Errorf("read the hash of revision %d: %w", want.Revision, err)
 		case got.Hash != want.Hash:
-			return false, fmt.Errorf("%w: the keys of revision %d differ", errDiverged, want.Revision)
+			return 0, fmt.Errorf("%w: the keys of revision %d differ", errDiverged, want.Revision)
 		}
-		return true, nil
+		return s.Revision, nil
 	}
-	return false, nil
+	return 0, nil
 }
 
 // belongsTo returns nil if the cluster has the history of the folder. Otherwise near says that it
@@ -346,7 +351,8 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 	if events == 0 {
 		largest = math.MaxInt64
 	}
-	if same, err := e.sameHash(ctx, store, etcd, state.Revision, largest); err != nil || same || events > 0 {
+	if same, err := e.sameHash(ctx, store, etcd, state.Revision, largest); err != nil || same > 0 || events > 0 {
+		e.isEndUnproven = events == 0 && same < until && !e.isAheadOf(state)
 		return events > 0, err
 	}
 	switch shared, err := e.sameKeys(ctx, etcd, until); {

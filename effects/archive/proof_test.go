@@ -257,6 +257,61 @@ func TestWriter_NotesFolderWhoseEndIsDamaged(t *testing.T) {
 	})
 }
 
+// A member that was forced has the keys of a snapshot from before. Damage to the last events must not
+// leave that snapshot as the only proof.
+func TestWriter_ComparesEndWhoseEventsAreDamaged(t *testing.T) {
+	for value, want := range map[string]string{"original": "00000000000000c1", "forced": "00000000000000c1-002"} {
+		t.Run(value, func(t *testing.T) {
+			inBubble(t, func(a *bench) {
+				b := a.twin()
+				a.etcd.put("shared", "k")
+				b.etcd.put("shared", "k")
+				a.archived()
+				a.etcd.put("original", "k")
+				b.etcd.put(value, "k")
+				folder, _ := a.archived()
+				last := a.store.objects[eventsName(folder, a.etcd.revision())]
+				last[len(last)-6] ^= 1
+				if folder, log := b.archived(); folder != want {
+					t.Errorf("it continues in %s: %s", folder, log)
+				}
+			})
+		})
+	}
+}
+
+// A gap that ends with a deletion has no tail, so only a snapshot after it shows whose end it is.
+func TestWriter_NewLeaderNeedsMoreThanAnOlderSnapshot(t *testing.T) {
+	exclusive := func(c *Config) { c.Exclusive = true }
+	inBubble(t, func(a *bench) {
+		b := a.twin()
+		for _, e := range []*fakeEtcd{a.etcd, b.etcd} {
+			e.put("shared", "k")
+		}
+		a.archived(exclusive)
+		a.etcd.put("lost", "k")
+		a.archived(exclusive)
+		for range 3 {
+			a.etcd.put("1", "other")
+			b.etcd.put("2", "other")
+		}
+		a.revoke(7, "other")
+		b.write(5, 0)
+		a.store.fails(func(name string) (before, after error) {
+			if strings.HasSuffix(name, ".db.zst") {
+				before = errors.New("S3 is down")
+			}
+			return before, nil
+		})
+		old, _ := a.archived(exclusive, func(c *Config) { c.MaxBehind = 1 })
+		a.store.fails(nil)
+		if folder, log := b.archived(exclusive); folder != old+"-002" {
+			t.Errorf("it continues in %s: %s", folder, log)
+		}
+		b.expectNotices(old)
+	})
+}
+
 // A member that was forced lacks the last archived writes, but has the older ones. Once it has
 // compacted, the keys that it shares with the folder prove nothing about those writes.
 func TestWriter_NewLeaderNeedsProofOfTheLastRevision(t *testing.T) {
