@@ -52,11 +52,17 @@ func (t *turn) bootstrapDue() (string, bool) {
 }
 
 // hasLostFirstStart reports whether the empty disk has had a server that may have voted in the claim's
-// cluster. If the record beside the data still exists, nothing was lost: the server ended before it had a log.
+// cluster. If this instance's record still exists, nothing was lost: the server ended before it had a log.
 func (t *turn) hasLostFirstStart() bool {
 	started, r := t.Process.Started, &t.Claim.Record
+	switch {
+	case t.Disk.Name == t.Self.ID:
+		return false
+	case r.Has(t.Disk.Name): // the volume is another founder's, and this daemon may have restarted since
+		return true
+	}
 	wasInAnother := t.ran.started.Equal(started) && r.Has(t.Self.ID) && !r.isOf(t.ran.cluster, t.PeerPort)
-	return !started.IsZero() && t.mayHaveVoted() && t.Disk.Name == "" && !wasInAnother
+	return !started.IsZero() && t.mayHaveVoted() && !wasInAnother
 }
 
 // blocksFounding reports whether this instance cannot start from the pending claim again, and the other
