@@ -65,8 +65,8 @@ func (e *Effects) recordedPeers() (peers []states.Peer) {
 	return peers
 }
 
-// noteAddresses adds the addresses of a member list. It keeps those of the recorded voters, because the
-// record has none, and a forced server no longer lists them.
+// noteAddresses adds the addresses of a member list. It keeps the recorded voters' addresses, because
+// the record has none, and a forced server no longer lists them.
 func (e *Effects) noteAddresses(members []states.Member) {
 	e.addresses = slices.DeleteFunc(e.addresses, func(a states.ClaimMember) bool {
 		isListed := slices.ContainsFunc(members, func(m states.Member) bool { return m.Name == a.ID })
