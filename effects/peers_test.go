@@ -2,7 +2,6 @@ package effects
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -76,34 +75,5 @@ func TestAskPeers_TakesLongSilenceForServer(t *testing.T) {
 		if served != want || o.LastServer.Equal(r.now) != want {
 			t.Errorf("after %d s: served %v, last server %s ago", silence, served, r.now.Sub(o.LastServer))
 		}
-	}
-}
-
-// A forced server lists only itself, and its record has no addresses.
-func TestAskPeers_AsksRecordedVotersWithoutGroup(t *testing.T) {
-	r := newRig(t, nil)
-	r.failing("autoscaling")
-	listed, claimed := states.ClaimMember{ID: r.ids[1], Address: "10.9.0.1"}, states.ClaimMember{ID: r.ids[2], Address: "10.9.0.2"}
-	const removed = "i-0ffffffffffffffff"
-	self, _ := r.cloud.Instance(r.ids[0])
-	r.etcd.member(0xa1, self.ID, self.PrivateIP)
-	r.etcd.member(0xb2, listed.ID, listed.Address)
-	r.etcd.member(0xd4, removed, "10.9.0.3")
-	r.disk.state = states.Disk{State: states.DiskMember, KnownVoters: strings.Join(r.ids, " ")}
-	r.process.state.Running = states.Yes
-	r.clusterNow(true)
-	r.clusterNow(true)
-	r.etcd.list.Members = r.etcd.list.Members[:1]
-	if c := r.clusterNow(true); len(c.Members) != 1 {
-		t.Fatalf("the server still lists %+v", c.Members)
-	}
-	r.facts.Claim.Record.Members = []states.ClaimMember{{ID: listed.ID, Address: "10.9.0.4"}, claimed}
-	r.turn(states.Needs{Peers: time.Second})
-	var asked []states.ClaimMember
-	for _, p := range r.Observe().Peers {
-		asked = append(asked, states.ClaimMember{ID: p.InstanceID, Address: p.Address})
-	}
-	if want := []states.ClaimMember{listed, claimed}; !slices.Equal(asked, want) {
-		t.Errorf("queried %v, want %v", asked, want)
 	}
 }

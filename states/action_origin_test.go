@@ -2,33 +2,14 @@ package states
 
 import "testing"
 
-// A server on the data of another instance is stopped if that instance may run its own, or if the other members have
-// had a quorum without it since it was found.
-func TestForeignServer_StoppedOnlyIfNotNeeded(t *testing.T) {
-	for _, c := range []struct {
-		what  string
-		lines []string
-		want  bool
-	}{
-		{"owner is running", []string{"group desired 3: i-a running, i-c running, i-d running"}, true},
-		{"all other members healthy", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d"}, true},
-		{"another member unhealthy", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d unhealthy 9s"}, false},
-		{"another member not checked", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d unasked"}, false},
-		{"another member is a learner", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d learner"}, false},
-		{"additional learner does not count", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d, i-e learner"}, true},
-		{"three of five healthy", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d, i-e, i-f unhealthy 9s"}, true},
-		{"two of five healthy", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d, i-e unhealthy 9s, i-f unhealthy 9s"}, false},
-		{"no other members", []string{"members 7 at 3.7 leader i-a: i-a"}, false},
-		{"members not checked", nil, false},
-		{"members checked before this state", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d", "state Discovering"}, false},
-		{"quorum lost since the check", []string{"members 7 at 3.7 leader i-c: i-a, i-c, i-d", "members no-quorum"}, false},
-	} {
-		d := newCase(t, append([]string{
-			"daemon i-b of releaseetcd wants 3.7 has 3.7", "state Discovering", "disk member 3.7 joined i-a", "process running 3.7",
-			"group desired 3: i-a terminated, i-c running, i-d running", "tick 1s",
-		}, c.lines...)...)
-		if got := contains[StopEtcd](d.decide(t)); got != c.want {
-			t.Errorf("%s: server is stopped: %v", c.what, got)
+// A server on such data is stopped even if the quorum depends on it.
+func TestStrayData_ServerIsStopped(t *testing.T) {
+	for _, disk := range []string{"i-a", "i-b swapped", "i-b forced voters=i-b,i-c,i-d"} {
+		d := newCase(t, "daemon i-b of releaseetcd wants 3.7 has 3.7", "state Running", "disk member 3.7 joined "+disk, "process running 3.7",
+			"group desired 3: i-a terminated, i-b running, i-c running, i-d running", "tick 1s",
+			"members 7 at 3.7 leader i-c: i-b, i-c, i-d unhealthy 9s").decide(t)
+		if !contains[StopEtcd](d) {
+			t.Errorf("disk %s: got %q with commands %v, want etcd stopped", disk, d.Why, d.Commands)
 		}
 	}
 }

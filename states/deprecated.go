@@ -1,5 +1,20 @@
 package states
 
+import (
+	"cmp"
+	"slices"
+)
+
+// Precedes reports whether these voters are more than the others, or as many with lower IDs.
+//
+// Deprecated: no decision depends on it.
+func (s VoterSet) Precedes(other VoterSet) bool {
+	if len(s) != len(other) {
+		return len(s) > len(other)
+	}
+	return slices.CompareFunc(s, other, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) }) < 0
+}
+
 // SurvivesRemoval reports whether n voters, of which some are healthy, keep their quorum after one
 // is removed.
 //

@@ -20,8 +20,7 @@ type Disk struct {
 	// Swapped is set if the data is not what the server of the record has written: somebody has
 	// restored or copied it.
 	Swapped bool
-	// Forced is set if the log shows that --force-new-cluster has dropped a voter of the record. It is
-	// only known while no server runs.
+	// Forced is set if the log shows that --force-new-cluster has dropped a voter of the record.
 	Forced bool
 	// MarkedBy is the last instance that used this data as a voter. It is only set if the
 	// record names no member.

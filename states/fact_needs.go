@@ -13,7 +13,7 @@ type Needs struct {
 	Ingress time.Duration // the security group
 	Holders time.Duration // the status ports of the other instances
 	Wide    bool          // of etcd: the health of every member, not only of the local one
-	Catch   bool          // of the peers: servers that end 40 ms after each start
+	Catch   bool          // of the peers: wait a second for a server to listen; no rule sets it
 }
 
 // Soonest returns the shortest of the needs, and at most a second. A daemon may sleep for that long

@@ -35,7 +35,7 @@ func (t *turn) voterList() []ClaimMember {
 }
 
 // isClaimedWithoutSelf reports whether the claim agrees with the member list, and lacks this instance.
-// A leader that may have been forced does not update the claim.
+// No daemon updates the claim from forced data.
 func (t *turn) isClaimedWithoutSelf() bool {
 	r := &t.Claim.Record
 	return r.State == ClaimFormed && r.ClusterID == t.Cluster.ID && !r.Has(t.Self.ID) && slices.Equal(r.Members, t.voterList())

@@ -27,6 +27,12 @@ func (t *turn) mayHaveForcedOutOld() bool {
 	return !hasListed && len(t.Claim.Record.Replaced) == 0
 }
 
+// listsExternal reports whether the running server has listed an external member.
+func (o *Observation) listsExternal() bool {
+	isCurrent := o.Process.Running == Yes && o.Cluster.At.After(o.Process.Started)
+	return isCurrent && o.hasOwnList() && slices.ContainsFunc(o.Cluster.Members, isExternal)
+}
+
 // awaitsCommit is the reason of an instance for which a migration has no room.
 const awaitsCommit = "waiting for etcd-appliance migrate commit or finish: until then the old members alone stay a quorum"
 

@@ -23,12 +23,6 @@ func (c *Cluster) isHealthy(v Voter) bool {
 // hasQuorum reports whether the healthy voters are a quorum.
 func (c *Cluster) hasQuorum() bool { return votersIn(c.Members).IsQuorum(c.isHealthy) }
 
-// canStop reports whether the other healthy voters are a quorum while the server of a member does
-// not run. A voter that is stopped still counts for the size of the quorum.
-func (c *Cluster) canStop(id uint64) bool {
-	return votersIn(c.Members).IsQuorum(func(v Voter) bool { return v.ID != id && c.isHealthy(v) })
-}
-
 // canStopAny reports whether the healthy voters stay a quorum, whichever of them is stopped.
 func (c *Cluster) canStopAny() bool { return votersIn(c.Members).ToleratesFailure(c.isHealthy) }
 
@@ -42,19 +36,12 @@ func (g *Group) mayReachQuorum(voters VoterSet) bool {
 	return voters.IsQuorum(func(v Voter) bool { return g.Terminated(v.Instance) != Yes })
 }
 
-// quorumBesides reports whether the healthy voters without the named one are a quorum. Their health
-// must have been checked since this state was entered.
-func (t *turn) quorumBesides(name string) bool {
+// quorumBesidesSelf reports whether the healthy voters without this instance are a quorum. Their
+// health must have been checked since this state was entered.
+func (t *turn) quorumBesidesSelf() bool {
 	c := &t.Cluster
-	if c.Known != Yes || !c.Asked.After(t.entered) {
-		return false
-	}
-	for i := range c.Members {
-		if m := &c.Members[i]; m.Name == name && !m.Learner && m.Health == Yes {
-			return c.canStop(m.ID)
-		}
-	}
-	return c.hasQuorum()
+	isOther := func(v Voter) bool { return v.Instance != t.Self.ID && c.isHealthy(v) }
+	return c.Known == Yes && c.Asked.After(t.entered) && votersIn(c.Members).IsQuorum(isOther)
 }
 
 // hasQuorumCountingSelf reports whether the healthy voters are a quorum of a cluster in which this

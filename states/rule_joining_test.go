@@ -127,18 +127,6 @@ func TestOwnMember_FoundByNameBeforeAddress(t *testing.T) {
 	}
 }
 
-// i-a was forced. A lifecycle hook holds i-c, so it and i-b may still be the cluster.
-func TestAddSelf_CountsTerminatingInstanceWhileClaimIsUnread(t *testing.T) {
-	for state, joins := range map[string]bool{"leaving": false, "terminated": true} {
-		d := newCase(t, "daemon i-d of releaseetcd wants 3.7 has 3.7", "state Joining", "disk empty", "process stopped", "claim unread",
-			"group desired 3: i-a running, i-b running, i-c "+state+", i-d running",
-			"peer i-a answers 7 at 3.7: i-a", "members 7 at 3.7 leader i-a: i-a")
-		if got := d.decide(t); contains[HoldJoinLock](got) != joins {
-			t.Errorf("i-c is %s: %s, commands %v", state, got.Why, got.Commands)
-		}
-	}
-}
-
 // The member of i-a is missing, and its instance runs. It was removed, or h-h was forced.
 func TestMigration_CountsOldMembersOfClaim(t *testing.T) {
 	for _, c := range []struct {

@@ -85,7 +85,7 @@ func TestLeave_KeepsNeededDataWithoutRecordedVoters(t *testing.T) {
 	for members, released := range map[string]bool{"i-a": false, "i-a, i-b": true} {
 		got := newCase(t, "daemon i-c of releaseetcd wants 3.7 has 3.7", "state Running", "archive stopped",
 			"disk member 3.7 joined cluster=7 member=c3", "process ended removed 1 times 0s ago: removed", "tick 1s",
-			"group desired 3: i-a running, i-b running, i-c leaving", "claim formed 7 releaseetcd: i-a, i-b, i-c",
+			"group desired 3: i-a running, i-b running, i-c leaving", "claim formed 7 releaseetcd: i-a, i-b",
 			"members 7 at 3.7 leader i-a by i-a: "+members, "ending terminating", "hook terminating 60s").decide(t)
 		if contains[SetAsideData](got) != released {
 			t.Errorf("members %s: %s, commands %v", members, got.Why, got.Commands)

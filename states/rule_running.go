@@ -15,7 +15,8 @@ func (t *turn) run() verdict {
 	t.reportExpelled(&v)
 	untold := !t.Process.Stopping && t.missesRemoval()
 	if untold {
-		v.needs = joinNeeds() // for the witnesses
+		v.needs = joinNeeds()
+		v.needs.Zone = slow // the claim can confirm it
 		v.report(RemovalNotConfirmed, "the member list lacks this member, but it may still be a quorum with other voters that it knew: do not terminate this instance, because it may have newer data")
 	}
 	switch {

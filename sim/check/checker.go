@@ -69,7 +69,6 @@ type daemon struct {
 	answers answers
 	calls   calls
 	join    joinLock
-	started time.Duration // when this daemon was started
 	added   uint64        // the member that etcd has confirmed to it, until it starts a server
 	reached time.Duration // when its own server last answered a request for its status
 
@@ -102,7 +101,7 @@ func (c *Checker) instance(n *world.Node) *instance {
 
 // Started replaces the ports of a daemon by checked ones.
 func (c *Checker) Started(p *world.Daemon, o *effects.Options) {
-	d := &daemon{check: c, world: c.world, node: p.Node, process: p, seen: c.instance(p.Node), started: c.world.Now}
+	d := &daemon{check: c, world: c.world, node: p.Node, process: p, seen: c.instance(p.Node)}
 	c.daemons[p] = d
 	now, server := o.Now, o.Process
 	d.sinceExit = func() time.Duration { return now().Sub(server.Inspect().Exited) }

@@ -64,7 +64,6 @@ var (
 	recoveredBesideLearner = newExcuse("L7", "automatic recovery has found that a surviving learner or removed member has no later changes, and C13 holds")
 	rejectedByEtcd         = newExcuse("L8", "etcd has rejected the daemon in that minute, so it cannot ask for the leader, and it has reported that")
 	writerHindered         = newExcuse("A3", "no daemon leads a quorum, a request has failed or was slow, or the database is large")
-	forcedMemberWaits      = newExcuse("A3", "the leader may have been forced, and former voters are not terminated, or AWS does not answer the requests that would show it")
 	planFellBack           = newExcuse("A4", "the archive has failed after the members stopped, so the restore has the revision that the operator's plan announced for that case")
 )
 
