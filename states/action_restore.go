@@ -62,7 +62,7 @@ func (t *turn) claimMayBeStale() bool {
 // have served and archived writes, although its leader has not closed the claim.
 func (t *turn) hasLostRestoredData() bool {
 	r := &t.Claim.Record
-	return t.ranToken == r.Token || slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool { return r.forms(d.Cluster, t.PeerPort) })
+	return t.server.lastToken == r.Token || slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool { return r.forms(d.Cluster, t.PeerPort) })
 }
 
 // mayRestoreAgain reports whether the archive may replace restored data on which no server starts, and

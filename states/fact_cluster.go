@@ -61,6 +61,16 @@ func (c *Cluster) Votes() (v Votes) {
 	return v
 }
 
+// isOwnList reports whether the member list is the local server's. If a request to it fails,
+// another server responds, and either may have been started with --force-new-cluster.
+func (c *Cluster) isOwnList() bool {
+	if c.Known != Yes || c.Local.Answers != Yes {
+		return false
+	}
+	_, listed := c.Member(c.Local.MemberID)
+	return listed && (c.By == 0 || c.By == c.Local.MemberID)
+}
+
 // isPlaceholder reports whether a cluster version says nothing about the servers: newer servers
 // start with it, and no member is known to run it.
 func (c *Cluster) isPlaceholder(version MinorVersion) bool {

@@ -61,7 +61,7 @@ func (t *turn) hasLostFirstStart() bool {
 	case r.Has(t.Disk.Name): // the volume is another founder's, and this daemon may have restarted since
 		return true
 	}
-	wasInAnother := t.ran.started.Equal(started) && r.Has(t.Self.ID) && !r.isOf(t.ran.cluster, t.PeerPort)
+	wasInAnother := t.server.lastKnown.Equal(started) && r.Has(t.Self.ID) && !r.isOf(t.server.lastCluster, t.PeerPort)
 	return !started.IsZero() && t.mayHaveVoted() && !wasInAnother
 }
 

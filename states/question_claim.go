@@ -53,7 +53,7 @@ func (t *turn) claimIsOutdated() bool {
 // for its approval. To replace that claim would approve the data.
 func (t *turn) claimPrecedesApproval() bool {
 	h := &t.Cluster.History
-	return t.unapproved == t.Cluster.ID && !h.EndsWith(t.Cluster.ID) && slices.Contains(h.Clusters, t.Claim.Record.ClusterID)
+	return t.restore.unapproved == t.Cluster.ID && !h.EndsWith(t.Cluster.ID) && slices.Contains(h.Clusters, t.Claim.Record.ClusterID)
 }
 
 // lacksClaim reports whether somebody has deleted the claim of a cluster that served.

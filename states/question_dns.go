@@ -41,10 +41,6 @@ func (t *turn) published(address string) bool {
 	return a != nil && slices.Contains(a.Values, address)
 }
 
-// publishTimeout is how long a launch or a termination waits for Route53. It may reject changes for
-// hours, and the group must not be blocked for that long.
-const publishTimeout = time.Hour
-
 // dnsLifetime returns how long clients can get an address after its withdrawal. A daemon with
 // another setting may have published it.
 func (t *turn) dnsLifetime() time.Duration {

@@ -23,14 +23,7 @@ func (t *turn) mayBeMigrating() bool {
 // mayHaveForcedOutOld reports whether --force-new-cluster may have dropped the old members, with writes
 // that only they have. It has not if the running server has listed them, or the cluster was restored.
 func (t *turn) mayHaveForcedOutOld() bool {
-	hasListed := !t.listedOld.IsZero() && t.listedOld.Equal(t.Process.Started)
-	return !hasListed && len(t.Claim.Record.Replaced) == 0
-}
-
-// listsExternal reports whether the running server has listed an external member.
-func (o *Observation) listsExternal() bool {
-	isCurrent := o.Process.Running == Yes && o.Cluster.At.After(o.Process.Started)
-	return isCurrent && o.hasOwnList() && slices.ContainsFunc(o.Cluster.Members, isExternal)
+	return !t.Process.isServer(t.server.listedExternal) && len(t.Claim.Record.Replaced) == 0
 }
 
 // awaitsCommit is the reason of an instance for which a migration has no room.

@@ -21,7 +21,7 @@ func (t *turn) compact(v *verdict) {
 		used = t.mostUsed()
 	}
 	if t.isMigrating() {
-		c.Revision = min(t.retainedFrom(v), archived)
+		c.Revision = min(t.retainedFrom(), archived)
 	}
 	if used >= quotaShort && (full || t.Now.Sub(t.Upkeep.CompactedAt) >= compactPause) {
 		c = Compact{Revision: archived, Why: fmt.Sprintf("they are archived, and the database uses %d %% of its quota", used)}
@@ -41,14 +41,10 @@ func (t *turn) compact(v *verdict) {
 
 // retainedFrom returns the oldest revision that the old members would keep. Only etcd's leader runs
 // --auto-compaction-retention, whose period can be much shorter than the time between two snapshots.
-func (t *turn) retainedFrom(v *verdict) int64 {
+func (t *turn) retainedFrom() int64 {
 	if t.ExistingRetention == 0 {
 		return 0
 	}
-	s := t.sampled
-	if t.Now.Sub(s.at) >= t.ExistingRetention {
-		s = revisionSample{at: t.Now, revision: t.Local().Revision, before: s.revision}
-		v.sampled = new(s)
-	}
-	return max(s.before, t.Archive.Old)
+	t.revisions.advance(t.Now, t.ExistingRetention, t.Local().Revision)
+	return max(t.revisions.previous, t.Archive.Old)
 }

@@ -1,17 +1,11 @@
 package states
 
 import (
-	"cmp"
-	"slices"
 	"time"
 )
 
-const (
-	// launchTimeout is how long the group may have new instances without gaining a voter.
-	launchTimeout = 10 * time.Minute
-	// relaunchPause is how long the group may take to replace an instance whose launch has failed.
-	relaunchPause = 5 * time.Minute
-)
+// launchTimeout is how long the group may have new instances without gaining a voter.
+const launchTimeout = 10 * time.Minute
 
 // reportLaunches reports launches that keep failing. The instances cannot: their daemons may never
 // start. And the cluster looks healthy until it loses a member that it cannot replace.
@@ -19,30 +13,12 @@ func (t *turn) reportLaunches(v *verdict) {
 	if t.Group.Known != Yes || !t.hasMemberFacts() || t.HasNoRoom(t.Existing) {
 		return
 	}
-	l, voters := t.launches, votersIn(t.Cluster.Members)
-	isNew := func(voter Voter) bool { return !ParseVoters(l.voters).Has(voter.ID) }
-	if t.Now.Sub(l.seen) > relaunchPause || slices.ContainsFunc(voters, isNew) {
-		l = launches{}
-	}
-	for i := range t.Group.Instances {
-		if in := &t.Group.Instances[i]; in.InGroup && in.Up() && !t.Cluster.hasAddress(in.Address) {
-			l.since, l.seen, l.instance = cmp.Or(l.since, t.Now), t.Now, in.ID
-		}
-	}
-	if !l.since.IsZero() {
-		l.voters = voters.String()
-	}
-	if l != t.launches {
-		v.launches = new(l)
-	}
-	if l.seen.Sub(l.since) >= launchTimeout {
+	l := &t.launches
+	l.advance(t.Observation, votersIn(t.Cluster.Members))
+	if l.lastAt.Sub(l.firstAt) >= launchTimeout {
 		text := "no new instance has joined for more than 10 minutes, so a member that fails may not be replaced; the last one is " + l.instance
 		v.advise(LaunchFailing, text, Remedy{Investigate, l.instance})
 	}
-}
-
-func (c *Cluster) hasAddress(address string) bool {
-	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Address == address })
 }
 
 // reportSurplus reports a healthy voter whose instance was detached or put in standby. It raises

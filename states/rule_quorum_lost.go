@@ -1,7 +1,6 @@
 package states
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -10,24 +9,21 @@ import (
 // recoverCluster replaces a cluster whose quorum cannot return, once that has been so for
 // [Config.RecoverAfter].
 func (t *turn) recoverCluster(v *verdict) {
-	if t.RecoverAfter == 0 || t.joinsExisting() || t.Cluster.Known != No || t.Claim.Store == ClaimNowhere {
+	applies := t.mayRecover()
+	if applies {
+		atMost(&v.needs.Group, slow)
+	}
+	t.quorumEnded.advance(t.Now, applies && t.quorumTerminated())
+	if t.quorumEnded.since.IsZero() {
 		return
 	}
-	if t.State == Leaving && !t.canOutliveCluster() {
-		return
-	}
-	atMost(&v.needs.Group, slow)
-	if !t.quorumTerminated() {
-		return
-	}
-	v.lost = cmp.Or(t.lost, t.Now)
 	atMost(&v.needs.Peers, medium)
 	v.why = "too many members are terminated for a quorum: "
-	why, replace := t.recoveryWaits(), t.replaceCluster(v.lost)
+	why, replace := t.recoveryWaits(), t.replaceCluster(t.quorumEnded.since)
 	switch {
 	case why != "":
 		v.why += "not replacing the cluster: " + why
-	case t.Now.Sub(v.lost) < t.RecoverAfter:
+	case !t.quorumEnded.hasLasted(t.Now, t.RecoverAfter):
 		v.why += fmt.Sprintf("waiting %s before this instance replaces the cluster", t.RecoverAfter)
 	case t.Archive.Staging.Possible && t.Archive.Staging.Token != replace.New.Token:
 		t.stageRecovery(v, &replace.New)
@@ -37,10 +33,17 @@ func (t *turn) recoverCluster(v *verdict) {
 	}
 }
 
-// canOutliveCluster reports whether a terminating member has the time to start the next cluster. If it
-// has the newest data, all other instances wait for it.
-func (t *turn) canOutliveCluster() bool {
-	return t.Group.Hook.Holds == Terminating && t.hasTimeToRestore() && t.origin() == continues
+// mayRecover reports whether this daemon would replace its cluster if the quorum cannot return.
+func (t *turn) mayRecover() bool {
+	switch {
+	case t.RecoverAfter == 0, t.Claim.Store == ClaimNowhere, t.joinsExisting():
+		return false
+	case t.Cluster.Known != No:
+		return false
+	case t.State == Leaving: // if it has the newest data, all other instances wait for it
+		return t.Group.Hook.Holds == Terminating && t.hasTimeToRestore() && t.origin() == continues
+	}
+	return t.State == Running || t.State == Upgrading
 }
 
 // stageRecovery prepares the data for a claim. No member stops before that has succeeded.

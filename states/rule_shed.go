@@ -1,7 +1,6 @@
 package states
 
 import (
-	"cmp"
 	"time"
 )
 
@@ -19,13 +18,14 @@ func (t *turn) shedClients(v *verdict) {
 	if s.Leaderless {
 		patience = shedLeaderlessAfter
 	}
-	if t.strandsClients() {
-		v.stranded = cmp.Or(t.stranded, s.At)
-	}
+	t.clientsStuck.advance(s.At, t.strandsClients())
 	if !s.Unserved.IsZero() && t.Disk.Joined && t.Now.Sub(s.Unserved) < reportAfter && t.Served() == Unknown {
 		atMost(&v.needs.Group, slow) // whether the silent members are terminated
 	}
-	shed := !v.stranded.IsZero() && (t.Shedding || s.At.Sub(v.stranded) >= patience)
+	if t.Shedding {
+		patience = 0
+	}
+	shed := t.clientsStuck.hasLasted(s.At, patience)
 	if shed {
 		v.report(MemberIsolated, "this member cannot serve, while others may: resetting the connections of its clients")
 	}
@@ -49,7 +49,7 @@ func (t *turn) strandsClients() bool {
 		return false
 	}
 	if !s.Leaderless { // a server that is starting has no clients
-		return s.Elsewhere() && (t.led.After(p.Started) || t.Now.Sub(p.Started) > startTimeout)
+		return s.Elsewhere() && (t.server.lastLeaderAt.After(p.Started) || t.Now.Sub(p.Started) > startTimeout)
 	}
 	return s.Elsewhere() || t.Served() == Unknown
 }

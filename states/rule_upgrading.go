@@ -3,7 +3,6 @@ package states
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -14,14 +13,11 @@ func (t *turn) upgrade() verdict {
 	v := t.upgradeStep()
 	v.commands = append(t.recordVoters(), v.commands...) // members can leave meanwhile
 
-	if t.removed() == Yes && !slices.ContainsFunc(v.commands, isRelease) { // its data may have to wait for joins, which wait for the lock
+	if t.removed() == Yes && !hasCommand[ReleaseUpgradeLock](v.commands) { // its data may have to wait for joins, which wait for the lock
 		v.commands = append(v.commands, t.releaseUpgradeLock("the member list lacks its owner")...)
 	}
-	v.releasing = t.releasing || slices.ContainsFunc(v.commands, isRelease)
 	return v
 }
-
-func isRelease(c Command) bool { _, is := c.(ReleaseUpgradeLock); return is }
 
 func (t *turn) upgradeStep() verdict {
 	switch {
@@ -85,7 +81,7 @@ func (t *turn) stopOldServer() verdict {
 	default:
 		why = t.upgradeBlocked(&u.Lock)
 	}
-	if t.releasing { // etcd can apply a request after its timeout, and another member would then stop too
+	if t.release.isRequested { // etcd can apply a request after its timeout, and another member would then stop too
 		why = cmp.Or(why, "its release was already requested")
 	}
 	switch {

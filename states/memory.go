@@ -1,0 +1,74 @@
+package states
+
+import "time"
+
+// memory is what the rules remember between turns. It is lost when the daemon restarts, so a rule
+// must be safe with the zero value. Only the turn that ends a step changes it.
+type memory struct {
+	entered time.Time // when the current state was entered
+
+	server    serverMemory
+	restore   restoreMemory
+	launches  launches
+	revisions revisionSample
+
+	unjoinable   streak // a launching hook holds an instance that cannot become a voter
+	groupEnding  streak // a terminating hook holds an instance whose cluster ends with the group
+	quorumEnded  streak // automatic recovery applies, and the quorum cannot return
+	clientsStuck streak // the clients of this member may be better off elsewhere
+
+	departure  departure
+	withdrawal withdrawal
+	release    lockRelease
+
+	sawStopped  time.Time // when the group last had a stopped instance that it has not given up
+	claimHidden time.Time // when reads of the claim had last been failing for some time
+}
+
+// streak measures for how long a condition has held in every turn.
+type streak struct {
+	since time.Time // zero while the condition does not hold
+}
+
+func (s *streak) advance(now time.Time, holds bool) {
+	switch {
+	case !holds:
+		s.since = time.Time{}
+	case s.since.IsZero():
+		s.since = now
+	}
+}
+
+// hasLasted reports whether the condition holds, and has for at least a duration.
+func (s *streak) hasLasted(now time.Time, d time.Duration) bool {
+	return !s.since.IsZero() && now.Sub(s.since) >= d
+}
+
+// lockRelease is whether the owner of the upgrade lock has requested its release.
+type lockRelease struct{ isRequested bool }
+
+func (r *lockRelease) advance(state State, commands []Command) {
+	r.isRequested = state == Upgrading && (r.isRequested || hasCommand[ReleaseUpgradeLock](commands))
+}
+
+// hasCommand reports whether a list has a command of a type.
+func hasCommand[C Command](commands []Command) bool {
+	for _, c := range commands {
+		if _, is := c.(C); is {
+			return true
+		}
+	}
+	return false
+}
+
+// revisionSample is the cluster's revision, noted once in every retention period.
+type revisionSample struct {
+	at               time.Time
+	latest, previous int64
+}
+
+func (s *revisionSample) advance(now time.Time, period time.Duration, revision int64) {
+	if now.Sub(s.at) >= period {
+		*s = revisionSample{at: now, latest: revision, previous: s.latest}
+	}
+}
