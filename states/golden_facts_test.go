@@ -120,7 +120,8 @@ func (d *goldenCase) peer(rest string) error {
 }
 
 func (d *goldenCase) holders(instances string) error {
-	d.o.Holders = Holders{At: d.o.Now, Instances: strings.Fields(instances)}
+	withData, empty, _ := strings.Cut(instances, "empty")
+	d.o.Holders = Holders{At: d.o.Now, Instances: strings.Fields(withData), Empty: strings.Fields(empty)}
 	return nil
 }
 

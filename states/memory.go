@@ -21,8 +21,7 @@ type memory struct {
 	withdrawal withdrawal
 	release    lockRelease
 
-	sawStopped  time.Time // when the group last had a stopped instance that it has not given up
-	claimHidden time.Time // when reads of the claim had last been failing for some time
+	censusBlockedAt time.Time // when an instance that may have data last kept a cluster from being replaced
 }
 
 // streak measures for how long a condition has held in every turn.

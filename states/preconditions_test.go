@@ -94,10 +94,6 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case CreateClaim, UpdateClaim:
 		if c, update := c.(UpdateClaim); update && c.New.Restore.Kept {
 			return refusedRecovery(o, s, c)
-		} else if update && (s == Running || s == Upgrading || s == Discovering && o.Disk.State == DiskMember) {
-			return refusedListing(o, c)
-		} else if update && (s == Discovering || s == Joining) {
-			return refusedUnlisting(o, c)
 		}
 		return refusedClaim(o, s, c)
 	case HoldJoinLock:
@@ -280,37 +276,14 @@ func refusedStart(o *Observation, c StartEtcd) string {
 	return ""
 }
 
-// refusedListing permits a member that does not lead only to add itself to the claim of its cluster.
-func refusedListing(o *Observation, c UpdateClaim) string {
-	others := slices.DeleteFunc(slices.Clone(c.New.Members), func(m ClaimMember) bool { return m.ID == o.Self.ID })
-	runs := func(m ClaimMember) bool {
-		in, _ := o.Group.Instance(m.ID)
-		refuses := slices.ContainsFunc(o.Peers, func(p Peer) bool { return p.InstanceID == m.ID && p.Answers == No })
-		return !refuses && !in.Unhealthy && o.Group.Terminated(m.ID) != Yes
-	}
-	switch {
-	case o.Claim.Exists != Yes || !o.Claim.Record.Equal(&c.Old):
-		return "Old is not the existing claim"
-	case c.New.State != ClaimFormed || c.New.ClusterID != o.Disk.Cluster || !c.Old.isOf(o.Disk.Cluster, testConfig.PeerPort):
-		return "the claim is that of another cluster"
-	case !c.New.Has(o.Self.ID) || !slices.Equal(others, c.Old.Members) || c.New.Token != c.Old.Token || !slices.Equal(c.New.Replaced, c.Old.Replaced):
-		return "the update does more than add this member"
-	}
-	return unless(o.Disk.Joined && !slices.ContainsFunc(others, runs), "no voter, or a listed instance may lead")
-}
-
-// refusedUnlisting permits an instance without data only to remove itself from a formed claim.
-func refusedUnlisting(o *Observation, c UpdateClaim) string {
-	want := c.Old
-	want.Members = slices.DeleteFunc(slices.Clone(want.Members), func(m ClaimMember) bool { return m.ID == o.Self.ID })
-	same := o.Claim.Record.Equal(&c.Old) && c.New.Equal(&want) && len(want.Members) > 0 && want.State == ClaimFormed
-	return unless(same && o.Disk.State == DiskEmpty, "the disk is not empty, or the update does more than remove this instance")
-}
-
 // refusedRecovery permits to replace a cluster that has no quorum only if that cannot return, and no other instance can have later changes.
 func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 	voters, left, known := 0, 0, map[string]bool{}
 	var mine, most uint64
+	isWrittenOff := func(id string) bool {
+		in, _ := o.Group.Instance(id)
+		return in.Unhealthy || slices.Contains(o.Holders.Empty, id)
+	}
 	for _, m := range o.Cluster.Remaining {
 		terminated := o.Group.Terminated(m.Name) == Yes
 		if known[m.Name] = true; !m.Learner {
@@ -321,6 +294,7 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 		case m.Name == o.Self.ID:
 			mine = m.Applied
 		case m.Learner && !m.Started():
+		case m.Applied == 0 && isWrittenOff(m.Name):
 		case m.Applied == 0:
 			return "a member may have later changes"
 		default:
@@ -331,7 +305,7 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 		}
 	}
 	for _, m := range o.Claim.Record.Members {
-		if !known[m.ID] && o.Group.Terminated(m.ID) != Yes {
+		if !known[m.ID] && o.Group.Terminated(m.ID) != Yes && !isWrittenOff(m.ID) {
 			return "a member that only the claim lists may have later changes"
 		}
 	}

@@ -2,8 +2,6 @@ package states
 
 import (
 	"fmt"
-	"slices"
-	"time"
 )
 
 // bootstrapDue reports whether this instance, with an empty disk and no running cluster found, may
@@ -86,7 +84,7 @@ func (t *turn) foundsInVain() bool {
 // waits for such a server.
 func (t *turn) bootstrapDueWithoutClaim() (string, bool) {
 	why, whole := t.groupComplete()
-	if whole && t.waitsForMembers(totalLossWait) {
+	if whole && !t.hasBeenQuietFor(totalLossWait) {
 		return "all instances are up, but an existing cluster cannot be ruled out: waiting 2m for a server", false
 	}
 	return why, whole
@@ -121,104 +119,4 @@ func (t *turn) countUp() (up int) {
 		}
 	}
 	return up
-}
-
-// totalLoss reports whether the claim has lost its members, and the complete group runs no cluster.
-func (t *turn) totalLoss() bool {
-	if !t.hasLostMembers() {
-		return false
-	}
-	_, whole := t.groupComplete()
-	return whole
-}
-
-// hasLostMembers reports whether every member of the claim is lost. Without a claim nothing is proven.
-func (t *turn) hasLostMembers() bool {
-	members := t.Claim.Record.Members
-	return len(members) > 0 && !slices.ContainsFunc(members, func(m ClaimMember) bool { return !t.isLost(m) })
-}
-
-// isLost reports whether an instance of the claim is provably terminated, or is this one and has lost
-// its data.
-//
-// A restore does not wait for a minority that the group has marked unhealthy: the group terminates
-// it only after the restore. If such an instance continues after all, its data is kept.
-func (t *turn) isLost(m ClaimMember) bool {
-	in, _ := t.Group.Instance(m.ID)
-	isEmpty := m.ID == t.Self.ID && t.Disk.State == DiskEmpty && t.Claim.Record.State == ClaimFormed
-	isGivenUp := in.Unhealthy && t.restoresAfterLoss() && !t.Group.mayReachQuorum(t.Claim.Record.voters())
-	return isEmpty || isGivenUp || t.Group.Terminated(m.ID) == Yes
-}
-
-const totalLossReason = "TOTAL LOSS: every instance of the claim is terminated or has failed: "
-
-// afterTotalLoss applies the --on-total-loss setting. The list in the claim can be out of date:
-// while AWS does not answer, members are replaced without an update of the claim. So even a pending
-// claim may belong to a cluster of other instances, whose servers are only down for a moment. If a
-// new cluster is permitted at all, it waits for such servers.
-func (t *turn) afterTotalLoss() (string, bool) {
-	waits := func(wait time.Duration) bool { return t.waitsForMembers(wait) || t.waitsForHolders() }
-	switch older := t.olderInstance(); {
-	case t.haltsAfterLoss():
-		return totalLossReason + "halted (--on-total-loss=halt); on one instance, run: etcd-appliance restore --cluster BACKUP", false
-	case t.holder() != "":
-		return totalLossReason + "waiting for " + t.holder() + ", which has data but runs no etcd; repair it, or run etcd-appliance restore --cluster", false
-	case t.restoresAfterLoss() && older != "":
-		return totalLossReason + "waiting for " + older + ", which is older, to start its etcd or to restore the cluster; terminate it if it has no data", false
-	case t.restoresAfterLoss() && t.Group.stoppedInstance() != "":
-		return totalLossReason + "waiting for " + t.Group.stoppedInstance() + ", which is stopped and may have data; start or terminate it", false
-	case t.restoresAfterLoss() && waits(t.restoreWait()):
-		return totalLossReason + "waiting for a member to come back", false
-	case t.restoresAfterLoss():
-		return totalLossReason + "restoring the cluster from its archive", true
-	case t.neverFormed() && waits(totalLossWait):
-		return "every instance of the bootstrap claim was terminated before the cluster had formed: waiting 2m for a server", false
-	case t.neverFormed():
-		return "every instance of the bootstrap claim was terminated before the cluster had formed: replacing the claim", true
-	case waits(totalLossWait):
-		return totalLossReason + "waiting 2m for a member to come back", false
-	default:
-		return totalLossReason + "forming a new, empty cluster", true
-	}
-}
-
-// haltsAfterLoss reports whether only an operator replaces a lost cluster.
-func (t *turn) haltsAfterLoss() bool {
-	return !t.restoresAfterLoss() && !t.neverFormed() && t.OnTotalLoss != NewOnTotalLoss
-}
-
-// totalLossWait is how long no server of the group may answer before a total loss is accepted. It
-// is several times the longest pause between two starts of a server that keeps crashing.
-const totalLossWait = 2 * time.Minute
-
-// restoreWait returns how long no server of the group may answer before a lost cluster is restored:
-// the members of the lost cluster are stopped when they find out. EC2 lists an instance as lost
-// while it still shuts down, and may still archive changes. When all others have been launched,
-// that is over. But a member that the claim does not list yet may have survived, and only be down
-// for a moment. A member that is marked unhealthy, but not terminated, may only be partitioned.
-func (t *turn) restoreWait() time.Duration {
-	survives := func(v Voter) bool {
-		in, _ := t.Group.Instance(v.Instance)
-		return in.InGroup && in.State != InstanceTerminated && in.ID != t.Self.ID && !t.Claim.Record.Has(in.ID)
-	}
-	mayRun := func(m ClaimMember) bool { return m.ID != t.Self.ID && t.Group.Terminated(m.ID) != Yes }
-	switch {
-	case slices.ContainsFunc(t.Claim.Record.Members, mayRun):
-		return totalLossWait
-	case slices.ContainsFunc(votersIn(t.Cluster.Members), survives): // a peer is forgotten while it reboots
-		return totalLossWait
-	case slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.Served || p.Answers == No && t.Claim.Record.Has(p.InstanceID) }):
-		return totalLossWait
-	case t.countUp() < t.Group.Desired:
-		return time.Minute
-	}
-	return 5 * time.Second
-}
-
-// waitsForMembers reports whether it is too early to conclude that a group without a running server
-// has no cluster: an earlier server may only be down for a moment. The time in this state proves
-// nothing: the daemon may have been paused, and a cluster may have served in the meantime.
-func (t *turn) waitsForMembers(wait time.Duration) bool {
-	boots := t.Now.Sub(t.sawStopped) < totalLossWait // it refuses connections until its server has started
-	return t.State == Discovering && (boots || t.Now.Sub(later(t.entered, t.LastServer)) < wait)
 }

@@ -93,22 +93,25 @@ func unrankedOf(members []Remnant, here string) *Remnant {
 
 // remnants returns what this daemon knows of the members that a server or the claim lists.
 func (t *turn) remnants() (list []Remnant) {
-	for i := range t.Cluster.Remaining {
-		m := &t.Cluster.Remaining[i]
+	listed := t.Cluster.Remaining
+	isLost := func(id string) bool { return id != t.Self.ID && t.standingOf(id, listed).isLost() }
+	for i := range listed {
+		m := &listed[i]
 		if m.Learner && !m.Started() { // it was only added, and has no data
 			continue
 		}
 		// This instance may have joined again, and its new member may not have received the data yet.
 		isHere := m.Key() == t.Self.ID
 		isFormer := isHere && t.Disk.Member != 0 && m.ID != t.Disk.Member
+		hasData := isHere && (t.wasVoter() || t.Disk.Restored)
 		list = append(list, Remnant{
-			ClaimMember: ClaimMember{m.Key(), m.Address}, Votes: !m.Learner, Lost: isFormer || t.Group.Terminated(m.Key()) == Yes,
-			Responds: m.Applied > 0 || isHere && (t.wasVoter() || t.Disk.Restored), Applied: m.Applied,
+			ClaimMember: ClaimMember{m.Key(), m.Address}, Votes: !m.Learner, Applied: m.Applied,
+			Lost: isFormer || isLost(m.Key()), Responds: m.Applied > 0 || hasData,
 		})
 	}
 	for _, m := range t.Claim.Record.Members {
-		if !slices.ContainsFunc(t.Cluster.Remaining, func(r Member) bool { return r.Key() == m.ID }) {
-			list = append(list, Remnant{ClaimMember: m, Lost: t.Group.Terminated(m.ID) == Yes})
+		if !hasInstance(listed, m.ID) {
+			list = append(list, Remnant{ClaimMember: m, Lost: isLost(m.ID)})
 		}
 	}
 	return list

@@ -65,16 +65,20 @@ func (t *turn) discover() verdict {
 		return move(FoundCluster, fmt.Sprintf("found running cluster %x", clusters[0].ClusterID))
 	}
 
+	// A stopped instance refuses connections until its server has started, also without a claim.
+	if c := t.takeCensus(nil); c.standing == stopped || c.isBlocked() && t.Claim.Exists == Yes {
+		t.censusBlockedAt = t.Now
+	}
 	why, due := t.bootstrapDue()
 	v := wait(why)
+	if t.Claim.Exists == Yes {
+		v.needs.Holders = min(pace, slow)
+	}
 	switch {
 	case due:
 		return move(BootstrapDue, why)
 	case t.totalLoss():
 		v.advise(AllLost, why, t.remedyOfTotalLoss())
-		if !t.haltsAfterLoss() {
-			v.needs.Holders = min(pace, slow)
-		}
 	case t.joinsExisting() && t.Now.Sub(t.entered) > reportAfter && t.hasLostJoinedGroup():
 		text := "the instances that had joined are terminated, and no old member listens: start the old members, unless migrate finish has removed them"
 		v.advise(JoinBlocked, text, Remedy{RestoreLatest, t.Self.ID})
@@ -93,12 +97,12 @@ func (t *turn) discover() verdict {
 
 // remedyOfTotalLoss returns the remedy for what [turn.afterTotalLoss] waits for.
 func (t *turn) remedyOfTotalLoss() Remedy {
-	blocker := cmp.Or(t.olderInstance(), t.Group.stoppedInstance())
-	switch {
-	case t.holder() != "": // a restore keeps its data, and a termination may not
-	case t.restoresAfterLoss() && blocker != "":
-		return Remedy{Terminate, blocker}
-	case !t.haltsAfterLoss():
+	switch c := t.takeCensus(nil); {
+	case t.haltsAfterLoss():
+	case c.standing == holding: // a restore keeps its data, and a termination may not
+	case c.isBlocked():
+		return Remedy{Terminate, c.instance}
+	default:
 		return Remedy{Action: Wait}
 	}
 	if t.Archive.Configured {

@@ -6,10 +6,4 @@ func (t *turn) remember(v *verdict) {
 	t.restore.advance(t.Observation, t.PeerPort, v.commands)
 	t.departure.advance(t.Now, t.Ending.Terminating == Yes && !t.quorumTerminated(), v.commands)
 	t.release.advance(t.State, v.commands)
-	if t.Group.stoppedInstance() != "" {
-		t.sawStopped = t.Now
-	}
-	if t.zoneKeepsFailing() {
-		t.claimHidden = t.Now
-	}
 }

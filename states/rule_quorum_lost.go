@@ -1,8 +1,6 @@
 package states
 
 import (
-	"fmt"
-	"slices"
 	"time"
 )
 
@@ -18,32 +16,17 @@ func (t *turn) recoverCluster(v *verdict) {
 		return
 	}
 	atMost(&v.needs.Peers, medium)
-	v.why = "too many members are terminated for a quorum: "
-	why, replace := t.recoveryWaits(), t.replaceCluster(t.quorumEnded.since)
-	switch {
-	case why != "":
-		v.why += "not replacing the cluster: " + why
-	case !t.quorumEnded.hasLasted(t.Now, t.RecoverAfter):
-		v.why += fmt.Sprintf("waiting %s before this instance replaces the cluster", t.RecoverAfter)
+	atMost(&v.needs.Holders, slow)
+	why, isDue := t.afterQuorumLoss()
+	v.why = "too many members are terminated for a quorum: " + why
+	switch replace := t.replaceCluster(t.quorumEnded.since); {
+	case !isDue:
 	case t.Archive.Staging.Possible && t.Archive.Staging.Token != replace.New.Token:
 		t.stageRecovery(v, &replace.New)
 	default:
 		v.why += "replacing the cluster, with the data of this instance"
 		v.commands = append(v.commands, replace)
 	}
-}
-
-// mayRecover reports whether this daemon would replace its cluster if the quorum cannot return.
-func (t *turn) mayRecover() bool {
-	switch {
-	case t.RecoverAfter == 0, t.Claim.Store == ClaimNowhere, t.joinsExisting():
-		return false
-	case t.Cluster.Known != No:
-		return false
-	case t.State == Leaving: // if it has the newest data, all other instances wait for it
-		return t.Group.Hook.Holds == Terminating && t.hasTimeToRestore() && t.origin() == continues
-	}
-	return t.State == Running || t.State == Upgrading
 }
 
 // stageRecovery prepares the data for a claim. No member stops before that has succeeded.
@@ -55,39 +38,6 @@ func (t *turn) stageRecovery(v *verdict, next *ClaimRecord) {
 	stage := t.restoreFor(next)
 	stage.Stage = true
 	v.commands = append(v.commands, stage)
-}
-
-// recoveryWaits returns why this instance must not replace the cluster now; empty if it may. Every
-// member that a server or the claim lists must be provably terminated or answer, and so must every
-// running instance of the group: another one may have later changes.
-func (t *turn) recoveryWaits() string {
-	c, g := &t.Claim, &t.Group
-	switch {
-	case c.Known != Yes:
-		return "waiting for the bootstrap claim to be read"
-	case c.Exists != Yes || !c.Record.isOf(t.Disk.Cluster, t.PeerPort):
-		return "the bootstrap claim does not belong to this cluster"
-	case len(g.Silent) > 0 || t.Now.Sub(g.At) > staleGroup:
-		return "waiting for current data of the auto-scaling group"
-	case t.silentPeer() != "":
-		return t.silentPeer()
-	}
-	members := t.remnants()
-	hasOthers := slices.ContainsFunc(members, func(m Remnant) bool { return !m.Lost && m.ID != t.Self.ID })
-	switch plan := PlanRecovery(members, ""); {
-	case len(plan.Unknown) > 0:
-		other := slices.IndexFunc(plan.Unknown, func(id string) bool { return id != t.Self.ID }) // it is why this member is not chosen
-		return plan.Unknown[max(0, other)] + " does not answer, and may have later changes"
-	case plan.On.ID == "":
-		return "no member with data is left"
-	case plan.On.ID != t.Self.ID:
-		return "waiting for the instance with the newest data to do it"
-	case !hasOthers && t.Disk.RestoredWithPeers:
-		return "the data was restored by hand, and no member is left to compare it with"
-	case hasOthers && t.Process.Minor.Known() && t.Process.Minor.Less(comparesFrom):
-		return "etcd " + t.Process.Minor.String() + " cannot compare the data of its members"
-	}
-	return ""
 }
 
 // replaceCluster returns the change of the claim with which the other members learn that their

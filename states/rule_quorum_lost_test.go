@@ -41,10 +41,10 @@ func TestRecover_NotFromUncomparedDataRestoredByHand(t *testing.T) {
 		c := newCase(t,
 			"daemon i-a of releaseetcd wants 3.7 has 3.7", "recovers after 5m", "state Running", "disk member 3.7 joined i-a cluster=7",
 			"process running 3.7", "claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c", "members no-quorum", "local i-a leaderless",
-			"remaining members: i-a applied 90, i-b, i-c", "group desired 3: i-a running, i-b terminated, i-c terminated", "fresh")
+			"remaining members: i-a applied 90, i-b, i-c", "group desired 3: i-a running, i-b terminated, i-c terminated", "fresh", "holders")
 		c.o.Disk.RestoredWithPeers = byHand
 		c.decide(t)
-		if got := c.with(t, "tick 5m", "fresh").decide(t); contains[UpdateClaim](got) == byHand {
+		if got := c.with(t, "tick 5m", "fresh", "holders").decide(t); contains[UpdateClaim](got) == byHand {
 			t.Errorf("restored by hand %t: %s", byHand, got.Why)
 		}
 	}
@@ -69,9 +69,9 @@ func TestRecover_FromTerminatingSurvivorOnlyWhileHookHoldsIt(t *testing.T) {
 			"state Leaving", "disk member 3.7 joined i-a cluster=7", "process running 3.7",
 			"claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c", "members no-quorum",
 			"local i-a leaderless", "remaining members: i-a applied 90, i-b, i-c", "ending terminating",
-			"group desired 3: i-a leaving, i-b terminated, i-c terminated", "hook "+hook, "fresh")
+			"group desired 3: i-a leaving, i-b terminated, i-c terminated", "hook "+hook, "fresh", "holders")
 		c.decide(t)
-		if got := c.with(t, "tick 5m", "fresh").decide(t); contains[UpdateClaim](got) != recovers {
+		if got := c.with(t, "tick 5m", "fresh", "holders").decide(t); contains[UpdateClaim](got) != recovers {
 			t.Errorf("hook %s: %s, commands %v", hook, got.Why, got.Commands)
 		}
 	}

@@ -40,7 +40,6 @@ type past struct {
 	changes   int
 	clusters  int
 	unclosed  int
-	unlisted  []*world.Node // surviving voters that the claim lacked
 	members   *states.Member
 }
 
@@ -49,18 +48,8 @@ func (q *Quiet) ask(of func(*Check) func(*Quiet) error) { ask(q.check, q, of) }
 func (q *Quiet) remember() {
 	q.before = past{mutations: q.check.mutations, changes: q.check.changes, clusters: len(q.check.serving), unclosed: q.check.unclosed}
 	if q.lost != nil {
-		q.before.members, q.before.unlisted = &q.lost.Members()[0], q.unlistedSurvivors()
+		q.before.members = &q.lost.Members()[0]
 	}
-}
-
-// unlistedSurvivors returns the instances with a voter of the lost cluster that the claim lacks.
-func (q *Quiet) unlistedSurvivors() []*world.Node {
-	return slices.DeleteFunc(q.world.Running(), func(n *world.Node) bool { return voterOf(n, q.lost) == nil || q.world.Claims(n) })
-}
-
-// newlyListed returns how many of them the claim has gained.
-func (q *Quiet) newlyListed() int {
-	return len(q.before.unlisted) - len(slices.DeleteFunc(slices.Clone(q.before.unlisted), q.world.Claims))
 }
 
 // Converge demands a whole cluster, which then does not change any more. It returns how long that took, or why the run is excused.
@@ -180,6 +169,7 @@ func (c *Checker) BeyondRecovery() string {
 type remains struct {
 	voters    int
 	left      int // voters that have their data
+	standing  int // voters whose instances are not terminated
 	alive     int // members whose instances are not terminated
 	unhealthy int // alive members that hang and are marked unhealthy
 	empty     int // alive members with an empty disk
@@ -191,7 +181,7 @@ func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
 	w := c.world
 	for _, m := range cluster.Members() {
 		if w.HoldsExternally(cluster, m.ID) {
-			r.voters, r.left, r.alive = r.voters+1, r.left+1, r.alive+1
+			r.voters, r.left, r.standing, r.alive = r.voters+1, r.left+1, r.standing+1, r.alive+1
 			continue
 		}
 		n := w.Node(m.Key())
@@ -201,6 +191,8 @@ func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
 				r.added++
 			} else if m.Learner {
 				r.learning++
+			} else {
+				r.standing++
 			}
 		}
 		switch {
@@ -234,17 +226,22 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	// The daemons must form a new cluster, restore this one, or continue with what is left.
 	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()) && !w.ClaimsExternal()
 	renews := w.Plan.Loss == states.NewOnTotalLoss || restores
-	// A restore does not wait for an unhealthy minority of the claim, from which empty instances remove themselves.
-	if restores && left == 0 && r.unhealthy < states.Quorum(max(0, voters-r.empty)) {
-		alive -= r.unhealthy + r.empty
+	// The census counts a daemon's report of an empty disk, and gives up on an unhealthy minority.
+	writtenOff := 0
+	if c.reportsDisks() || r.empty == 1 && left == 0 { // each daemon knows its own disk
+		writtenOff = r.empty
 	}
+	if (restores || left > 0) && r.unhealthy < states.Quorum(voters) {
+		writtenOff += r.unhealthy
+	}
+	alive -= writtenOff
 	_, recovers := c.recoversByItself(cluster, r)
 	replaces := left == 0 && alive == 0 && renews || left == alive-r.added && recovers
 	switch {
 	case replaces && left == 0 && c.awaitsRemoval(cluster) && c.isReported(states.QuorumLost, states.BootstrapBlocked):
 		return removalUnconfirmed, "no member is left to tell a removed voter that its data is not the last copy"
-	case replaces && left == 0 && c.lostFounders() && c.isReported(states.BootstrapStuck):
-		return foundersTerminated, "faults terminated most instances of the next cluster before it had formed"
+	case replaces && left == 0 && c.isReported(states.BootstrapStuck):
+		return foundersTerminated, "most founders of an open claim are terminated, or have lost their data"
 	case replaces && !slices.ContainsFunc(w.Nodes, c.hangsUnnoticed):
 		return nil, ""
 	case replaces && left < states.Quorum(voters):
@@ -263,6 +260,9 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 	return nil, ""
 }
 
+// reportsDisks reports whether the daemons reach each other's status ports.
+func (c *Checker) reportsDisks() bool { return c.world.Plan.Stack }
+
 // recoversByItself reports whether automatic recovery may and must apply. It cannot compare several survivors
 // unless all respond on their client port, which a server does not that was started without a quorum.
 // A silent server without a vote delays it too, unless the survivors know that it has no later changes.
@@ -279,27 +279,21 @@ func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) (may, m
 			others++
 		}
 	}
-	isLost := r.left > 0 && r.left < states.Quorum(r.voters)
+	isLost := r.left > 0 && r.standing < states.Quorum(r.voters)
 	may = c.world.Plan.Recover > 0 && !c.world.ClaimsExternal() && isLost && (voters == 0 || r.left == 1 && voters == 1)
-	may = may && !c.listsEmptyVoter(cluster) && !slices.ContainsFunc(c.world.Nodes, c.hangsInClaim)
+	may = may && !slices.ContainsFunc(c.world.Nodes, c.hangsUnnoticed) && !c.hasUnreportedEmptyMember()
 	return may, may && others == 0
 }
 
-// hangsInClaim reports whether a hung instance is in the claim. Even if its member was removed, a
-// daemon cannot know that it has not joined again, so it must leave the recovery to an operator.
-func (c *Checker) hangsInClaim(n *world.Node) bool {
-	return n.Hung && !n.Terminated && c.world.Claims(n)
-}
-
-// listsEmptyVoter reports whether a surviving voter has missed the removal of one that has lost its disk. To
-// its daemon that is a voter which is down and may have later changes, so it must leave the recovery to an operator.
-func (c *Checker) listsEmptyVoter(cluster *etcdfake.Cluster) bool {
-	isEmpty := func(m states.Member) bool {
-		n := c.world.Node(m.Key())
-		return !m.Learner && !cluster.IsVoter(m.ID) && n != nil && !n.Terminated && n.Etcd.DiskState() == states.DiskEmpty
-	}
-	return slices.ContainsFunc(c.world.Running(), func(n *world.Node) bool {
-		return voterOf(n, cluster) != nil && slices.ContainsFunc(n.Etcd.Listed(), isEmpty)
+// hasUnreportedEmptyMember reports whether the claim or a server lists an instance that has lost its
+// disk, and whose status port is closed. To the others that is a member which may have later changes.
+func (c *Checker) hasUnreportedEmptyMember() bool {
+	running := c.world.Running()
+	return !c.reportsDisks() && slices.ContainsFunc(running, func(n *world.Node) bool {
+		lists := func(other *world.Node) bool {
+			return slices.ContainsFunc(other.Etcd.Listed(), func(m states.Member) bool { return m.Name == n.ID })
+		}
+		return n.Etcd.DiskState() == states.DiskEmpty && (c.world.Claims(n) || slices.ContainsFunc(running, lists))
 	})
 }
 
@@ -311,22 +305,6 @@ func (c *Checker) awaitsRemoval(cluster *etcdfake.Cluster) bool {
 		id, member := n.Etcd.MemberID()
 		runs, disk := id == cluster.ID() && n.Etcd.Running(), n.Etcd.Disk().Inspect()
 		return !n.Terminated && disk.Joined && (runs || disk.State == states.DiskBroken) && !cluster.IsVoter(member)
-	})
-}
-
-// lostFounders reports whether a server waits for a cluster that has never served, and most of whose founders are terminated.
-func (c *Checker) lostFounders() bool {
-	return slices.ContainsFunc(c.world.Nodes, func(n *world.Node) bool {
-		id, _ := n.Etcd.MemberID()
-		cluster := c.world.Etcd.Cluster(id)
-		if !n.Etcd.Running() || cluster == nil || !cluster.Served().IsZero() {
-			return false
-		}
-		left := slices.DeleteFunc(slices.Clone(cluster.Members()), func(m states.Member) bool {
-			founder := c.world.Node(m.Key())
-			return founder != nil && founder.Terminated
-		})
-		return len(left) < states.Quorum(len(cluster.Members()))
 	})
 }
 
@@ -469,7 +447,7 @@ func leavesLossAlone(q *Quiet) error {
 func (q *Quiet) changedAfterLoss() error {
 	const lost = "a majority of the data is lost for good, but "
 	switch changes := q.check.changes - q.before.changes; {
-	case q.before.members != &q.lost.Members()[0] || changes > 0 && !q.check.excuses(survivorListed, changes == q.newlyListed()):
+	case q.before.members != &q.lost.Members()[0] || changes > 0:
 		return fmt.Errorf(lost+"%d changes were made in %s", changes, lossWatch)
 	case len(q.check.serving) != q.before.clusters:
 		return fmt.Errorf(lost + "a new cluster was formed")

@@ -39,6 +39,7 @@ func (c *Checker) oneCluster() error {
 			}
 			switch {
 			case c.excuses(clusterWasReplaced, c.world.History.Replaced[id]), c.excuses(pausedWithoutServer, c.downForLong(n)):
+			case c.excuses(unreportedVoter, c.wasUnreported(n)):
 			case c.excuses(unhealthyMinority, c.failsInMinority(n, c.world.Etcd.Cluster(id))):
 			case c.excuses(droppedByForce, wasDroppedByForce(n, c.world.Etcd.Cluster(id))):
 			default:
@@ -54,6 +55,12 @@ func (c *Checker) oneCluster() error {
 // may conclude that there is none.
 func (c *Checker) downForLong(n *world.Node) bool {
 	return !n.Etcd.Running() && n.Daemon.Paused && c.world.Time().Sub(n.Etcd.Process().Inspect().Exited) > lossProof
+}
+
+// wasUnreported reports whether nothing could show the census that an instance has data.
+func (c *Checker) wasUnreported(n *world.Node) bool {
+	seen := c.instance(n)
+	return !c.reportsDisks() && !c.replacedClaim.Has(n.ID) && !seen.healthy && c.world.Now-seen.since > lossProof
 }
 
 // failsInMinority reports whether the group has marked an instance unhealthy, and its cluster has no quorum left.

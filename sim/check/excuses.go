@@ -16,6 +16,7 @@ func newExcuse(invariant, when string) *excuse {
 
 var (
 	pausedWithoutServer    = newExcuse("S1", "a paused daemon has left the old data without a server for two minutes")
+	unreportedVoter        = newExcuse("S1", "the old data is on a voter that the claim lacked, whose status port is closed, and that has not served for two minutes")
 	unhealthyMinority      = newExcuse("S1", "the old data is on a minority that hangs or runs no server, and that the group has marked unhealthy")
 	droppedByForce         = newExcuse("S1", "the old data is on a minority that an operator has dropped by forcing another member")
 	neverServed            = newExcuse("S2", "the cluster has never served, so it has no write to lose")
@@ -57,10 +58,9 @@ var (
 	emptyOrDown            = newExcuse("L1", "a member was forced, and instances without readable data look like a majority that is down")
 	lostBeforeForming      = newExcuse("L1", "faults have destroyed data, or made every instance hang, before the cluster had formed")
 	removalUnconfirmed     = newExcuse("L1", "every member is lost, a removed voter cannot learn of its removal, and a daemon reports quorum_lost or bootstrap_blocked")
-	foundersTerminated     = newExcuse("L1", "faults have terminated most founders of the next cluster before it had formed, and a daemon reports bootstrap_stuck")
+	foundersTerminated     = newExcuse("L1", "most founders of a claim that is still open are terminated or have lost their data, and a daemon reports bootstrap_stuck")
 	foreignDataWaits       = newExcuse("L4", "the data belongs to another instance or was replaced or forced by hand, and there is no quorum")
 	lastMemberTerminated   = newExcuse("L7", "the last member was terminated too, or has failed and is marked unhealthy, so a new cluster may form")
-	survivorListed         = newExcuse("L7", "each change has added a surviving voter to the claim, which keeps new instances from concluding a total loss")
 	recoveredBesideLearner = newExcuse("L7", "automatic recovery has found that a surviving learner or removed member has no later changes, and C13 holds")
 	rejectedByEtcd         = newExcuse("L8", "etcd has rejected the daemon in that minute, so it cannot ask for the leader, and it has reported that")
 	writerHindered         = newExcuse("A3", "no daemon leads a quorum, a request has failed or was slow, or the database is large")

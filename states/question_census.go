@@ -1,0 +1,134 @@
+package states
+
+import (
+	"slices"
+	"time"
+)
+
+// standing is what the census knows of the data on an instance, from the most certain to the least.
+type standing uint8
+
+const (
+	terminated standing = iota
+	empty               // its daemon reports an empty disk
+	ranked              // its server reports how much of the log it has applied
+
+	// These count as empty once no server has responded for [totalLossWait]. If that is wrong, the
+	// instance learns from the claim that its cluster was replaced, and keeps and reports its data.
+	givenUp    // the group has marked it unhealthy, and terminates it only after a cluster serves
+	unreported // its status port may be closed, and nothing suggests that it is a member
+
+	// These may have later writes, and no time proves that they have not.
+	older   // it is unreported, and may be a member that has joined while the claim could not be written
+	missing // it is a member, and does not respond
+	holding // its daemon reports data, and its server does not say how much
+	stopped // EC2 has stopped it, and the group has not given it up
+)
+
+// census is the least certain standing of all instances that may have data of the cluster.
+type census struct {
+	standing
+	instance string
+}
+
+// takeCensus asks every other instance of the group, the claim and a member list without a quorum.
+func (t *turn) takeCensus(listed []Member) (c census) {
+	count := func(id string) {
+		if s := t.standingOf(id, listed); id != t.Self.ID && s > c.standing {
+			c = census{s, id}
+		}
+	}
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; in.InGroup || in.Leaving {
+			count(in.ID)
+		}
+	}
+	for _, m := range t.Claim.Record.Members {
+		count(m.ID)
+	}
+	for i := range listed {
+		count(listed[i].Key())
+	}
+	return c
+}
+
+// launchedTogether is the time within which Auto Scaling launches the instances of one activity.
+const launchedTogether = 10 * time.Second
+
+func (t *turn) standingOf(id string, listed []Member) standing {
+	in, _ := t.Group.Instance(id)
+	self, _ := t.Group.Instance(t.Self.ID)
+	var m Member
+	if i := slices.IndexFunc(listed, func(m Member) bool { return m.Key() == id }); i >= 0 {
+		m = listed[i]
+	}
+	isMember := m.ID != 0 || t.Claim.Record.Has(id)
+	switch {
+	case t.Group.Terminated(id) == Yes:
+		return terminated
+	case m.Applied > 0:
+		return ranked
+	case m.Learner && !m.Started(): // it was only added
+		return empty
+	case t.reportsEmptyDisk(id) && (len(listed) > 0 || !t.isFounder(id)):
+		return empty
+	case in.Unhealthy && (!isMember || len(listed) > 0 || t.mayGiveUpMembers()):
+		return givenUp
+	case in.State == InstanceStopped && (in.InGroup || isMember):
+		return stopped
+	case slices.Contains(t.Holders.Instances, id):
+		return holding
+	case isMember:
+		return missing
+	case in.Up() && !in.Launched.IsZero() && self.Launched.Sub(in.Launched) > launchedTogether:
+		return older
+	}
+	return unreported
+}
+
+// reportsEmptyDisk reports whether the daemon of an instance has recently found no data.
+func (t *turn) reportsEmptyDisk(id string) bool {
+	if id == t.Self.ID {
+		return t.Disk.State == DiskEmpty
+	}
+	return t.hasDiskReports() && slices.Contains(t.Holders.Empty, id)
+}
+
+func (t *turn) hasDiskReports() bool { return t.Now.Sub(t.Holders.At) <= 2*slow }
+
+// isFounder reports whether an instance with an empty disk may still start the claim's cluster.
+func (t *turn) isFounder(id string) bool {
+	return t.Claim.Record.State == ClaimPending && t.Claim.Record.Has(id)
+}
+
+// mayGiveUpMembers reports whether the cluster would be restored, and the members that may have
+// data are no quorum. Otherwise they may only be cut off from this instance, and serve.
+func (t *turn) mayGiveUpMembers() bool {
+	mayHaveData := func(v Voter) bool {
+		isEmpty := t.reportsEmptyDisk(v.Instance) && !t.isFounder(v.Instance)
+		return t.Group.Terminated(v.Instance) != Yes && !isEmpty
+	}
+	return t.restoresAfterLoss() && !t.Claim.Record.voters().IsQuorum(mayHaveData)
+}
+
+// isLost reports whether a cluster can be replaced without the data of an instance with this standing.
+func (s standing) isLost() bool { return s <= unreported && s != ranked }
+
+func (c census) isBlocked() bool { return c.standing > unreported }
+
+// isPresumed reports whether the census is complete only by the absence of a response.
+func (c census) isPresumed() bool { return c.standing > ranked }
+
+// blocker says which instance blocks the census, and what an operator can do.
+func (c census) blocker() string {
+	switch c.standing {
+	case older:
+		return c.instance + ", which is older, to start its etcd or to restore the cluster; terminate it if it has no data"
+	case holding:
+		return c.instance + ", which has data but runs no etcd; repair it, or run etcd-appliance restore --cluster"
+	case stopped:
+		return c.instance + ", which is stopped and may have data; start or terminate it"
+	default:
+		return c.instance + ", which does not answer, and may have later changes"
+	}
+}

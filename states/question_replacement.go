@@ -1,0 +1,159 @@
+package states
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// When is a cluster replaced? By one change of the claim, which names the new cluster, its data and
+// the old cluster (docs/decisions/0014-restore.md). An operator makes it with restore --cluster or
+// recover. A daemon makes it in the two cases of this file, and only if the [census] has accounted
+// for every instance that may have data:
+//
+//   - Total loss: no member has data. [Config.OnTotalLoss] says what follows.
+//   - Recovery: so many members are terminated that the others are no quorum. With
+//     [Config.RecoverAfter], the member with the newest data starts the next cluster.
+//
+// In every other case the daemons wait: only an operator can know whether the members come back.
+
+// totalLossWait is how long no server may respond before a silent instance counts as empty. It is
+// several times the longest pause between two starts of a server that keeps crashing.
+const totalLossWait = 2 * time.Minute
+
+// totalLoss reports whether the claim has lost its members, and the complete group runs no cluster.
+func (t *turn) totalLoss() bool {
+	if !t.hasLostMembers() {
+		return false
+	}
+	_, whole := t.groupComplete()
+	return whole
+}
+
+// hasLostMembers reports whether every member of the claim is lost. Without a claim nothing is proven.
+func (t *turn) hasLostMembers() bool {
+	members := t.Claim.Record.Members
+	mayHaveData := func(m ClaimMember) bool { return !t.standingOf(m.ID, nil).isLost() }
+	return len(members) > 0 && !slices.ContainsFunc(members, mayHaveData)
+}
+
+// afterTotalLoss reports whether the lost cluster is replaced now, and returns the reason. The
+// claim lacks members that have joined while AWS did not answer, so the census counts the group too.
+func (t *turn) afterTotalLoss() (string, bool) {
+	const lost = "TOTAL LOSS: every instance of the claim is terminated or has failed: "
+	const unformed = "every instance of the bootstrap claim was terminated before the cluster had formed: "
+	c := t.takeCensus(nil)
+	waits := !t.hasBeenQuietFor(t.waitAfterLoss(c)) || t.State == Discovering && !t.hasAskedDaemons()
+	switch {
+	case t.haltsAfterLoss():
+		return lost + "halted (--on-total-loss=halt); on one instance, run: etcd-appliance restore --cluster BACKUP", false
+	case c.isBlocked():
+		return lost + "waiting for " + c.blocker(), false
+	case t.restoresAfterLoss() && waits:
+		return lost + "waiting for a member to come back", false
+	case t.restoresAfterLoss():
+		return lost + "restoring the cluster from its archive", true
+	case t.neverFormed() && waits:
+		return unformed + "waiting 2m for a server", false
+	case t.neverFormed():
+		return unformed + "replacing the claim", true
+	case waits:
+		return lost + "waiting 2m for a member to come back", false
+	default:
+		return lost + "forming a new, empty cluster", true
+	}
+}
+
+// haltsAfterLoss reports whether only an operator replaces a lost cluster.
+func (t *turn) haltsAfterLoss() bool {
+	return !t.restoresAfterLoss() && !t.neverFormed() && t.OnTotalLoss != NewOnTotalLoss
+}
+
+// waitAfterLoss returns how long no server may respond before a lost cluster is replaced.
+func (t *turn) waitAfterLoss(c census) time.Duration {
+	switch {
+	case !t.restoresAfterLoss(), c.isPresumed():
+		return totalLossWait
+	case t.countUp() < t.Group.Desired: // an instance that EC2 lists as shutting down may still archive
+		return time.Minute
+	}
+	return 5 * time.Second
+}
+
+// hasBeenQuietFor reports whether no server has responded for a time, and no instance has blocked
+// the census. The time in this state alone proves nothing: the daemon may have been paused, and a
+// cluster may have served meanwhile. Only Discovering waits.
+func (t *turn) hasBeenQuietFor(wait time.Duration) bool {
+	since := later(later(t.entered, t.LastServer), t.censusBlockedAt)
+	return t.State != Discovering || t.Now.Sub(since) >= wait
+}
+
+// hasAskedDaemons reports whether the other daemons were queried since a server last responded.
+func (t *turn) hasAskedDaemons() bool {
+	return t.hasDiskReports() && !t.Holders.At.Before(later(t.entered, t.LastServer))
+}
+
+// mayRecover reports whether this daemon would replace its cluster if the quorum cannot return.
+func (t *turn) mayRecover() bool {
+	switch {
+	case t.RecoverAfter == 0, t.Claim.Store == ClaimNowhere, t.joinsExisting():
+		return false
+	case t.Cluster.Known != No:
+		return false
+	case t.State == Leaving: // if it has the newest data, all other instances wait for it
+		return t.Group.Hook.Holds == Terminating && t.hasTimeToRestore() && t.origin() == continues
+	}
+	return t.State == Running || t.State == Upgrading
+}
+
+// afterQuorumLoss reports whether this instance replaces a cluster whose quorum cannot return now.
+// Otherwise it returns the reason.
+func (t *turn) afterQuorumLoss() (string, bool) {
+	c := t.takeCensus(t.Cluster.Remaining)
+	if why := t.recoveryBlocked(c); why != "" {
+		return "not replacing the cluster: " + why, false
+	}
+	wait := t.RecoverAfter
+	if c.isPresumed() {
+		wait = max(wait, totalLossWait)
+	}
+	if !t.quorumEnded.hasLasted(t.Now, wait) {
+		return fmt.Sprintf("waiting %s before this instance replaces the cluster", wait), false
+	}
+	return "", true
+}
+
+// recoveryBlocked returns why this instance must not replace the cluster; empty if it may.
+func (t *turn) recoveryBlocked(c census) string {
+	switch {
+	case t.Claim.Known != Yes:
+		return "waiting for the bootstrap claim to be read"
+	case t.Claim.Exists != Yes || !t.Claim.Record.isOf(t.Disk.Cluster, t.PeerPort):
+		return "the bootstrap claim does not belong to this cluster"
+	case len(t.Group.Silent) > 0 || t.Now.Sub(t.Group.At) > staleGroup:
+		return "waiting for current data of the auto-scaling group"
+	case t.silentPeer() != "":
+		return t.silentPeer()
+	case c.standing == holding:
+		return c.instance + " has data, and its etcd does not say how much"
+	case c.isBlocked():
+		return "waiting for " + c.blocker()
+	case !t.hasDiskReports():
+		return "checking the other daemons"
+	}
+	members := t.remnants()
+	hasOthers := slices.ContainsFunc(members, func(m Remnant) bool { return !m.Lost && m.ID != t.Self.ID })
+	switch plan := PlanRecovery(members, ""); {
+	case len(plan.Unknown) > 0:
+		return plan.Unknown[0] + " does not answer, and may have later changes"
+	case plan.On.ID == "":
+		return "no member with data is left"
+	case plan.On.ID != t.Self.ID:
+		return "waiting for the instance with the newest data to do it"
+	case !hasOthers && t.Disk.RestoredWithPeers:
+		return "the data was restored by hand, and no member is left to compare it with"
+	case hasOthers && t.Process.Minor.Known() && t.Process.Minor.Less(comparesFrom):
+		return "etcd " + t.Process.Minor.String() + " cannot compare the data of its members"
+	}
+	return ""
+}
