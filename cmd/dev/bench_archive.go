@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -32,7 +30,7 @@ func (b *bench) measureArchive(ctx context.Context) error {
 			}
 			b.add(c, "memory of the leader's daemon, with an archive", "MiB", memory)
 		}
-		return b.measureRestore(ctx, measured)
+		return b.measureRestore(ctx, measured, baseline)
 	})
 }
 
@@ -42,8 +40,8 @@ func (b *bench) unarchived() rig.Options {
 	return o
 }
 
-// measureRestore terminates all instances at once.
-func (b *bench) measureRestore(ctx context.Context, c *benchCluster) error {
+// measureRestore terminates all instances together. The baseline restores a snapshot of the same data by hand.
+func (b *bench) measureRestore(ctx context.Context, c, baseline *benchCluster) error {
 	gib := max(b.gib, 0.5)
 	if err := c.fill(ctx, gib-b.gib); err != nil {
 		return err
@@ -57,17 +55,21 @@ func (b *bench) measureRestore(ctx context.Context, c *benchCluster) error {
 	if err := c.Archived(ctx); err != nil {
 		return err
 	}
+	byHand, err := c.restoreByHand(ctx, all[0].Etcd.URL)
+	if err != nil {
+		return fmt.Errorf("restore with etcdutl: %w", err)
+	}
 	begun := time.Now()
 	if err := c.Destroy(ctx, all[0].ID, all[1].ID, all[2].ID); err != nil {
 		return err
 	}
-	err = c.until(ctx, func(v *clusterview.View) error {
-		if slices.Contains(v.ClusterIDs(), all[0].Etcd.ClusterID) {
-			return errors.New("the old cluster still runs")
-		}
-		return v.Settled(benchSize)
-	})
-	if err != nil {
+	if err := c.awaitWrite(ctx, all[0].Etcd.ClusterID); err != nil {
+		return err
+	}
+	firstWrite := fmt.Sprintf("first write after a total loss, with %g GiB", gib)
+	b.add(c, firstWrite, "s", time.Since(begun).Seconds())
+	b.add(baseline, firstWrite, "s", byHand.Seconds())
+	if err := c.until(ctx, func(v *clusterview.View) error { return v.Settled(benchSize) }); err != nil {
 		return err
 	}
 	b.add(c, fmt.Sprintf("restore of a cluster with %g GiB that lost all instances", gib), "s", time.Since(begun).Seconds())
