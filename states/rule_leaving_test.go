@@ -168,3 +168,14 @@ func TestWithdrawal_OutlastsOutageOfRoute53ForAnHour(t *testing.T) {
 		}
 	}
 }
+
+func TestLeave_KeepsLeadershipWhileGroupCannotBeRead(t *testing.T) {
+	for age, moves := range map[string]bool{"1s": true, "10s": false} {
+		got := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "state Leaving", "disk member 3.7 joined", "process running 3.7",
+			"group desired 3: i-a leaving, i-b running, i-c running", "ending terminating", "hook terminating 60s", "tick "+age,
+			"zone published: i-a, i-b, i-c", "members 7 at 3.7 leader i-a: i-a, i-b, i-c", "local i-a leader i-a").decide(t)
+		if contains[MoveLeader](got) != moves {
+			t.Errorf("the group was read %s ago: got %q, want the leadership moved: %v", age, got.Why, moves)
+		}
+	}
+}
