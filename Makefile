@@ -296,14 +296,14 @@ test-programs: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL)
 
 # The demo mostly waits, so it runs beside the tests. Its decisions are only printed if it fails.
 .PHONY: test
-test: test-programs ## run the short tests, 50 simulated clusters and the demo: five minutes
+test: test-programs ## run the short tests, 100 simulated clusters and the demo: five minutes
 	$(call say,run the short tests beside the demo)
 	@mkdir -p .cache/test
 	@$(DEV) demo --plain >.cache/test/demo.log 2>&1 & demo=$$!; \
 	trap 'kill $$demo 2>/dev/null || true' EXIT; \
 	$(TEST) -short $(TESTFLAGS) ./... | grep -v 'no test files'; \
 	$(DEV) diagram --check docs/dev/states.md; \
-	$(DEV) sim --seeds 50 >.cache/test/sim.log 2>&1 || { cat .cache/test/sim.log; exit 1; }; \
+	$(DEV) sim --seeds 100 >.cache/test/sim.log 2>&1 || { cat .cache/test/sim.log; exit 1; }; \
 	wait $$demo || { cat .cache/test/demo.log; exit 1; }
 	$(call say,summary)
 	@echo 'short tests: passed'

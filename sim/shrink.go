@@ -179,6 +179,9 @@ func (s *shrinker) byPart() {
 
 // rest tries a simpler group: without the archive, the hook, a change of the configuration, and the time after the last fault.
 func (s *shrinker) rest() {
+	if s.best.Plan.Tier == plan.Guarantees { // its numbers hold only for its stack
+		return
+	}
 	for _, simpler := range []func(*plan.Plan){
 		func(p *plan.Plan) { p.Stack = false },
 		dropArchive,

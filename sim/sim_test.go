@@ -57,7 +57,7 @@ func TestRun_UpgradesFrom23(t *testing.T) {
 	t.Parallel()
 	seeds, upgraded := repetitions(3, 30), uint64(0)
 	for seed := uint64(30); seed < 30+seeds; seed++ {
-		p := fault.Draw(seed)
+		p := fault.DrawIn(plan.Accidents, seed)
 		p.Nodes = max(p.Nodes, 3)
 		p.Old, p.Stack, p.Rekey = true, false, 0 // such clusters have no TLS
 		p.External, p.Finish, p.Cancel = 0, 0, 0 // a migration needs etcd 3.5.10
@@ -81,7 +81,7 @@ func TestRun_SpansTwoRegions(t *testing.T) {
 	t.Parallel()
 	revoked := uint64(0)
 	for seed := range repetitions(2, 20) {
-		p := fault.Draw(seed)
+		p := fault.DrawIn(plan.Accidents, seed)
 		p.Nodes = max(p.Nodes, 3)
 		p.Regions, p.Rekey = 2, 0
 		r := Run(world.Options{Plan: &p})
@@ -100,7 +100,7 @@ func TestRun_ArchivesTheCluster(t *testing.T) {
 	t.Parallel()
 	continued := uint64(0)
 	for seed := range repetitions(2, 15) {
-		p := fault.Draw(seed)
+		p := fault.DrawIn(plan.Accidents, seed)
 		p.Archive = plan.Span(15 * time.Second)
 		r := Run(world.Options{Plan: &p})
 		if r.Violation != nil {

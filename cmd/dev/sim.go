@@ -48,6 +48,7 @@ the smallest plan that breaks the same invariant.`,
 	f.BoolVar(&many.keepGoing, "keep-going", false, "with --seeds: do not stop at the first violation")
 	f.DurationVar(&many.shrinkFor, "shrink-for", 0, "with --seeds: shrink each failure for at most this time (default no limit)")
 	f.StringVar(&many.fault, "fault", "", "with --seeds: make faults of this class only")
+	f.StringVar((*string)(&many.tier), "tier", "", "with --seeds: run all of them in the tier guarantees, accidents or tampering")
 	f.StringVar(&many.json, "json", "", "with --seeds: write a summary that sim merge adds up to this file")
 	f.BoolVar(&many.coverage, "coverage", false, "with --seeds: print which edges were taken under which faults, and the goals")
 	cmd.AddCommand(newSimReplayCommand(), newSimFaultsCommand(), newSimChecksCommand(), newSimMergeCommand(), newSimScenariosCommand(),

@@ -21,7 +21,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 )
 
-// ciSeeds is the number of seeds that reach every goal. A campaign with at least as many seeds fails if it misses one.
+// ciSeeds is the number of seeds that reach every goal. A campaign of all tiers with at least as many seeds fails if it misses one.
 const ciSeeds = 1000
 
 // garbage is the GC percentage for simulations. A run creates much garbage and keeps little, so more memory saves time for the collector.
@@ -42,6 +42,7 @@ type campaign struct {
 	limit     time.Duration                // time after which no run starts; 0: no limit
 	shrinkFor time.Duration                // each failure; 0: no limit
 	planOf    func(seed uint64) *plan.Plan // nil: drawn from the seed
+	tier      plan.Tier                    // empty: each seed has its own
 	fault     string
 	kind      *plan.Kind // the only class of faults; nil: drawn from the seed
 
@@ -58,6 +59,9 @@ type campaign struct {
 func (c *campaign) run(ctx context.Context, out, errOut io.Writer) error {
 	if _, err := fmt.Sscanf(c.shard, "%d/%d", &c.part, &c.parts); err != nil || c.part < 1 || c.part > c.parts {
 		return cli.UsageError(fmt.Errorf("--shard %s: want i/n with i from 1 to n", c.shard))
+	}
+	if err := c.tier.UnmarshalText([]byte(c.tier)); err != nil {
+		return cli.UsageError(fmt.Errorf("--tier: %w", err))
 	}
 	if c.fault != "" {
 		kind, err := fault.KindNamed(c.fault)
@@ -109,6 +113,8 @@ func (c *campaign) one(out io.Writer, seed uint64) {
 	case c.kind != nil:
 		plan := fault.Alone(seed, *c.kind)
 		o.Plan = &plan
+	case c.tier != "":
+		o.Plan = new(fault.DrawIn(c.tier, seed))
 	}
 	r := sim.Run(o)
 	again := r
@@ -162,7 +168,7 @@ func summarize(out io.Writer, s *result.Summary, coverage bool) error {
 	if n := len(s.Violations); n > 0 {
 		return &s.Violations[0]
 	}
-	if missed := s.Coverage.Missed(); len(missed) > 0 && s.Of == "" && s.Seeds >= ciSeeds {
+	if missed := s.Coverage.Missed(); len(missed) > 0 && s.Of == "" && s.Seeds >= ciSeeds && len(s.Tiers) != 1 {
 		return fmt.Errorf("in %d seeds it never happened that %s", s.Seeds, missed[0])
 	}
 	return nil

@@ -27,12 +27,17 @@ listed as it occurs, and shrunk at the end.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.from = firstFreshSeed(time.Now())
-			fmt.Fprintf(cmd.OutOrStdout(), "starting at seed %d; to repeat: dev sim --from %[1]d --seeds %d --keep-going\n", c.from, c.seeds)
+			repeat := fmt.Sprintf("dev sim --from %d --seeds %d --keep-going", c.from, c.seeds)
+			if c.tier != "" {
+				repeat += " --tier " + string(c.tier)
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "starting at seed %d; to repeat: %s\n", c.from, repeat)
 			return c.run(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	f := cmd.Flags()
 	f.IntVar(&c.seeds, "seeds", 2000, "how many seeds to run")
+	f.StringVar((*string)(&c.tier), "tier", "", "run all seeds in the tier guarantees, accidents or tampering")
 	f.DurationVar(&c.limit, "for", 0, "start no seed after this time (default no limit)")
 	f.DurationVar(&c.shrinkFor, "shrink-for", time.Minute, "shrink each failure for at most this time")
 	f.StringVar(&c.save, "save", "sim/testdata/regress", "where the smallest failing plans are written")

@@ -83,7 +83,7 @@ func (b *bug) try() string {
 	return line
 }
 
-// simulator runs the 50 seeds of make test, and stops at the first that breaks an invariant.
+// simulator runs the 100 seeds of make test, and stops at the first that breaks an invariant.
 const simulator = "./sim -run TestSeedsHoldEveryInvariant"
 
 // noticed matches a failed test, and the invariant that a seed breaks.
@@ -98,7 +98,7 @@ func (b *bug) noticedBy() (string, error) {
 	args := strings.Fields(strings.Replace(b.test, "simulator", simulator, 1))
 	// A hidden bug plays all seeds, which can take a busy machine longer than Go's default of 10 minutes.
 	test := exec.Command("go", append([]string{"test", "-vet=off", "-failfast", "-timeout=1h", fmt.Sprint("-short=", !b.slow)}, args...)...)
-	test.Env = append([]string{"SEEDS=50"}, os.Environ()...) // a SEEDS of the user counts
+	test.Env = append([]string{"SEEDS=100"}, os.Environ()...) // a SEEDS of the user counts
 	// In the environment, the overlay also applies to a program that the test builds.
 	absolute, err := filepath.Abs(overlay)
 	if err != nil {

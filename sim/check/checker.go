@@ -34,6 +34,7 @@ type Checker struct {
 	goals         goals
 	archived      archived
 	operated      operated
+	promises      promises
 
 	clientsSeen  time.Duration
 	zoneLost     bool // as C14 last saw it
@@ -49,6 +50,7 @@ func New(w *world.World) *Checker {
 	return &Checker{
 		world: w, daemons: map[*world.Daemon]*daemon{}, instances: map[*world.Node]*instance{},
 		serving: map[uint64]bool{}, disowned: map[uint64]bool{}, outvoted: map[uint64]bool{},
+		promises: promises{client: client{world: w, random: plan.NewRandom(w.Plan.Seed, "connections")}},
 		operated: operated{promised: map[*world.Errand][]dataCopy{}, tokens: map[*world.Order]string{}, checked: map[uint64]bool{}},
 		archived: archived{
 			objects: map[string][]byte{}, folders: map[string]*folder{}, heads: map[string]ledger.Write{},

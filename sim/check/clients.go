@@ -16,6 +16,7 @@ type shedding struct {
 	futile   int // they are shed, and the daemon can see that no member serves
 	stranded int // they are not shed, it has no leader, and another member serves
 
+	isBlind  bool // EC2 has failed to describe a terminated member while it was futile
 	rejected bool // the daemon has reported etcd_failing while they were stranded
 }
 
@@ -32,6 +33,7 @@ func (c *Checker) lookAtClients() {
 	if c.world.Now-c.clientsSeen >= time.Second {
 		c.clientsSeen = c.world.Now
 		c.noteLeaving()
+		c.lookAtGuarantees()
 		ask(c, c, func(k *Check) func(*Checker) error { return k.Clients })
 	}
 }
@@ -45,13 +47,17 @@ func (c *Checker) shedsOnlyStranded() error {
 		}
 		s, sheds := &c.daemons[n.Daemon].shedding, n.Daemon.Sheds
 		s.needless = count(s.needless, sheds && n.Serves())
-		s.futile = count(s.futile, sheds && !served && c.seesOutage(n))
+		isFutile := sheds && !served && c.seesOutage(n, true)
+		s.futile = count(s.futile, isFutile)
+		s.isBlind = isFutile && (s.isBlind || !c.seesOutage(n, false))
 		s.stranded = count(s.stranded, !sheds && served && n.Etcd.IsLeaderless() && c.reachesService(n))
 		isRejection := func(r states.Report) bool { return r.Code == states.EtcdFailing }
 		s.rejected = s.stranded > 0 && (s.rejected || slices.ContainsFunc(n.Daemon.Reported(), isRejection))
 		switch {
 		case s.needless > 30:
 			return fmt.Errorf("%s has shed its clients for 30 s, although it serves", n)
+		case s.futile > 300 && c.excuses(undescribed, s.isBlind):
+			s.futile, s.isBlind = 0, false
 		case s.futile > 300:
 			return fmt.Errorf("%s has shed its clients for five minutes, although no member serves", n)
 		case s.stranded > 60 && c.excuses(rejectedByEtcd, s.rejected):
@@ -73,13 +79,13 @@ func (c *Checker) reachesService(n *world.Node) bool {
 
 // seesOutage reports whether every other instance is terminated, or shows this one that it does not
 // serve. Otherwise a partition would look the same.
-func (c *Checker) seesOutage(n *world.Node) bool {
+func (c *Checker) seesOutage(n *world.Node, assumesEC2 bool) bool {
 	d := c.daemons[n.Daemon]
 	return !slices.ContainsFunc(c.world.Nodes, func(other *world.Node) bool {
 		// Only EC2 shows that an instance is terminated, and it can fail while Auto Scaling responds.
 		isRead := d.answers.failed&theGroup == 0 && !d.calls.failsToDescribe(other.Region)
 		isDescribed := isRead && !c.world.Cloud.IsDisrupted(other.ID)
-		isKnown := other.Terminated && isDescribed || n.Etcd.SeesDown(other.Etcd)
+		isKnown := other.Terminated && (isDescribed || assumesEC2) || n.Etcd.SeesDown(other.Etcd)
 		return other != n && !isKnown
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -81,6 +82,7 @@ const operatorTime = 45 * time.Minute
 // is paged. It returns why the run is excused, if he cannot either.
 func (q *Quiet) awaitWhole() (excused string) {
 	c, w := q.check, q.world
+	ended := w.Now
 	var onCall *operator.OnCall
 	var paged time.Duration // when the daemons alone were given up
 	defer func() {
@@ -98,6 +100,8 @@ func (q *Quiet) awaitWhole() (excused string) {
 		switch e, why := c.beyondRecovery(); {
 		case q.pending == "":
 			return ""
+		case c.isTampered() && w.Now-ended > operatorTime:
+			return q.stopsWithReport()
 		case e == nil && w.History.Operated && w.AwaitsApproval(): // until then it is neither joined nor published
 			if paged = cmp.Or(paged, w.Now); w.Now-paged > operatorTime {
 				w.Fail("L1", "no report has led the operator to approve the restored data")
@@ -113,12 +117,13 @@ func (q *Quiet) awaitWhole() (excused string) {
 			}
 			if q.lost == nil || !c.mustRecover(q.lost) { // an operator would hide a recovery that fails
 				paged = w.Now
+				c.excuses(awaitsOperator, true)
 			}
 			q.lost = nil
 			q.restart()
 		case w.Now-paged <= operatorTime:
 			q.restart()
-		case e.hasRemedy() && !w.Plan.Old && w.Plan.Claim != "nowhere": // the commands need etcd 3.1, and a claim
+		case w.Plan.Tier == plan.Guarantees, e.hasRemedy() && !w.Plan.Old && w.Plan.Claim != "nowhere": // the commands need etcd 3.1, and a claim
 			w.Fail("L1", "%s, and the remedies of the reports have not helped in %s: %s", why, operatorTime, q.pending)
 			return ""
 		default:
@@ -129,6 +134,19 @@ func (q *Quiet) awaitWhole() (excused string) {
 		w.Run(w.Now + time.Second)
 	}
 	return ""
+}
+
+// stopsWithReport ends a run whose cluster has not recovered from tampering. That is right if a
+// daemon reports it, and every write that a serving cluster lacks.
+func (q *Quiet) stopsWithReport() (excused string) {
+	if err := reportsMissingWrites(q); err != nil {
+		q.world.Fail("S13", "%v", err)
+	} else if !q.reported() {
+		q.world.Fail("L1", "not whole %s after tampering, and no daemon reports it: %s", operatorTime, q.pending)
+	}
+	const why = "stopped with a report after tampering"
+	q.check.count("L1: " + why)
+	return why
 }
 
 // restart lets the deadlines of the daemons begin now.
@@ -291,7 +309,8 @@ func (c *Checker) hasUnreportedEmptyMember() bool {
 	running := c.world.Running()
 	return !c.reportsDisks() && slices.ContainsFunc(running, func(n *world.Node) bool {
 		lists := func(other *world.Node) bool {
-			return slices.ContainsFunc(other.Etcd.Listed(), func(m states.Member) bool { return m.Name == n.ID })
+			isSelf := func(m states.Member) bool { return m.Name == n.ID }
+			return voterOf(other, c.world.Served()) != nil && slices.ContainsFunc(other.Etcd.Listed(), isSelf)
 		}
 		return n.Etcd.DiskState() == states.DiskEmpty && (c.world.Claims(n) || slices.ContainsFunc(running, lists))
 	})

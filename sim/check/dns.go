@@ -2,7 +2,10 @@ package check
 
 import (
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // removalAge is how long after the request of a removal the address can still be published: Route53 and etcd have no transaction in common.
@@ -17,15 +20,13 @@ func publishesVoters(c *Command) error {
 	if len(c.records) == 0 {
 		return fmt.Errorf("%s publishes no address", d.node.ID)
 	}
-	members := c.before.members
-	// A forced copy that has never served has no clients, so DNS is still about the original history.
-	if s := c.served(); s != nil && s.Parent() != nil && s.Served().IsZero() {
-		members = s.Parent().Members()
+	isVoter := func(members []states.Member, address string) bool {
+		return slices.ContainsFunc(members, func(m states.Member) bool { return !m.Learner && m.Address == address })
 	}
 	for _, address := range c.records {
-		known := false
-		for _, m := range members {
-			known = known || !m.Learner && m.Address == address
+		known := isVoter(c.before.members, address)
+		if s := c.served(); !known && s != nil && s.Parent() != nil {
+			known = d.excuses(forcedNeverServed, s.Served().IsZero() && isVoter(s.Parent().Members(), address))
 		}
 		if at, ok := d.world.History.Removals[address]; ok && !known {
 			age := d.world.Now - at

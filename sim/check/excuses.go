@@ -1,8 +1,15 @@
 package check
 
+import "github.com/etcd-appliance/etcd-appliance/sim/plan"
+
 // excuse is a situation in which an invariant cannot hold, whatever the daemon does. A check asks
 // for one only after it has found a violation, so each use is counted, and the summary prints it.
-type excuse struct{ invariant, when string }
+type excuse struct {
+	invariant, when string
+	// stated are the words with which docs/guarantees.md makes it an exception. Without them it does
+	// not apply in the tier of the guarantees.
+	stated string
+}
 
 func (e *excuse) String() string { return e.invariant + ": " + e.when }
 
@@ -10,14 +17,18 @@ func (e *excuse) String() string { return e.invariant + ": " + e.when }
 var allExcuses []*excuse
 
 func newExcuse(invariant, when string) *excuse {
-	allExcuses = append(allExcuses, &excuse{invariant, when})
+	return newException(invariant, when, "")
+}
+
+func newException(invariant, when, stated string) *excuse {
+	allExcuses = append(allExcuses, &excuse{invariant, when, stated})
 	return allExcuses[len(allExcuses)-1]
 }
 
 var (
 	pausedWithoutServer    = newExcuse("S1", "a paused daemon has left the old data without a server for two minutes")
 	unreportedVoter        = newExcuse("S1", "the old data is on a voter that the claim lacked, whose status port is closed, and that has not served for two minutes")
-	unhealthyMinority      = newExcuse("S1", "the old data is on a minority that hangs or runs no server, and that the group has marked unhealthy")
+	unhealthyMinority      = newException("S1", "the old data is on a minority that hangs or runs no server, and that the group has marked unhealthy", "gives up on a minority")
 	droppedByForce         = newExcuse("S1", "the old data is on a minority that an operator has dropped by forcing another member")
 	neverServed            = newExcuse("S2", "the cluster has never served, so it has no write to lose")
 	majorityDestroyed      = newExcuse("S2", "faults have destroyed the data of a majority of the voters")
@@ -30,22 +41,22 @@ var (
 	stopsDisowned          = newExcuse("S3, C2, C6, C8, C14", "a daemon or an operator has tried to name the cluster of the stopped server as replaced in the claim")
 	removalNotPublished    = newExcuse("S7", "the removal of the voter was requested less than 20 s ago")
 	recordDamaged          = newExcuse("S8", "a fault has damaged the record")
-	faultDestroyedLastCopy = newExcuse("S12", "a fault, or a termination whose hook no daemon has completed, has destroyed the last copy")
+	faultDestroyedLastCopy = newException("S12", "a fault, or a termination whose hook no daemon has completed, has destroyed the last copy", "Unarchived ones")
 	nowhereToCopy          = newExcuse("S12", "the instance with the last copy is being terminated, and there is no archive")
 	onRetiredMachine       = newExcuse("S13", "the copy is on an old machine of a finished migration, which no daemon can read")
-	operatorGaveUpWrites   = newExcuse("S12, S13", "an operator has confirmed a plan that replaces the cluster of the writes")
+	operatorGaveUpWrites   = newException("S12, S13", "an operator has confirmed a plan that replaces the cluster of the writes", "Those that no survivor or archive has")
 	decidedBeforePause     = newExcuse("C1, C2, C3, C4, C5, C7, C8, L5, S7", "the daemon was paused between its last check and the command")
 	otherFailedJustNow     = newExcuse("C1, C2", "another server failed less than 4 s ago, or failed or left 30 s before a replacement")
-	clusterEndsWithGroup   = newExcuse("C1, C11, C14", "the group is scaled to zero")
+	clusterEndsWithGroup   = newException("C1, C11, C14", "the group is scaled to zero", "The group scales to zero")
 	clusterWasReplaced     = newExcuse("S1, C1", "the cluster was replaced by a restore or a recovery")
 	noLearners             = newExcuse("C1, C8", "a cluster of one member without learners gets its second voter")
 	recoveredJustNow       = newExcuse("C3", "the member has been healthy again for less than 30 s")
 	clientPortCut          = newExcuse("C3", "a partition has cut the daemon off from the client port of the member until less than 30 s ago")
 	joinLockLost           = newExcuse("C4, C5, C10", "the join lock has expired, or an operator has deleted it")
-	noLocksWhileFull       = newExcuse("C7, C8", "etcd grants no lock while its database is full")
+	noLocksWhileFull       = newException("C7, C8", "etcd grants no lock while its database is full", "without the join lock")
 	removedJustNow         = newExcuse("C11", "the healthy member was removed less than 30 s before the daemon completed its launch")
 	noTimeToArchive        = newExcuse("S12, C11", "the daemon was asked to stop, or has tried to archive for five minutes")
-	nothingToArchive       = newExcuse("C11", "a fault has made the data unreadable")
+	nothingToArchive       = newException("C11", "a fault has made the data unreadable", "A corrupt member cannot archive")
 	noTimeForDNS           = newExcuse("C14", "the daemon was asked to stop, or the instance has a spot interruption notice")
 	withdrawalHindered     = newExcuse("C14", "the address was published until less than 30 s ago, a minute after the wait would have ended, and AWS has failed meanwhile, or no healthy voter stays")
 	publishedAgain         = newExcuse("C14", "the member has waited in full, but a daemon with a stale view of the group has published its address again")
@@ -65,6 +76,18 @@ var (
 	rejectedByEtcd         = newExcuse("L8", "etcd has rejected the daemon in that minute, so it cannot ask for the leader, and it has reported that")
 	writerHindered         = newExcuse("A3", "no daemon leads a quorum, a request has failed or was slow, or the database is large")
 	planFellBack           = newExcuse("A4", "the archive has failed after the members stopped, so the restore has the revision that the operator's plan announced for that case")
+	operatorChoseOlder     = newExcuse("A4", "an operator has confirmed a plan with this data")
+	lastChangesDamaged     = newExcuse("A4", "a fault has damaged the archive that had the last changes")
+	nothingLeads           = newException("A3", "the run ends without a majority of the data", "wait for you")
+	sameOnBothSides        = newExcuse("A1", "the archive continues in another history that has exactly the same events up to there")
+	forcedNeverServed      = newExcuse("S7", "the address belongs to a voter of the original history, and the forced one has never served")
+	undescribed            = newException("L8", "EC2 does not tell the daemon that the silent members are terminated", "keeps resetting")
+	archiveUnreachable     = newException("G1, G3", "the leader cannot reach S3", "While the leader cannot reach S3")
+	awaitsOperator         = newException("G2, L1", "the daemons cannot repair the cluster, and wait for an operator to follow a report", "wait for you")
+	launchHeld             = newException("G2", "no daemon runs that could abandon the launch of a terminated instance", "the launching hook's 15 minutes")
+	failsDuringRollout     = newException("G2", "a failure takes the quorum while a refresh has four voters, or an upgrade restarts one", "while an upgrade restarts")
+	notShed                = newException("G2", "the client's member is cut off, and has no daemon that could shed it", "until that daemon returns")
+	sharedZone             = newException("G2", "the isolated availability zone has so many voters that the others are no quorum", "share an availability zone")
 )
 
 // hasRemedy reports whether an operator who follows the reports must repair the cluster.
@@ -72,14 +95,20 @@ func (e *excuse) hasRemedy() bool { return e == majorityOfDataLost || e == hungM
 
 // excuses reports whether an excuse applies, and counts it if it does.
 func (c *Checker) excuses(e *excuse, applies bool) bool {
-	if applies {
-		r := &c.world.Result
-		if r.Excuses == nil {
-			r.Excuses = map[string]uint64{}
-		}
-		r.Excuses[e.String()]++
+	if !applies || c.world.Plan.Tier == plan.Guarantees && e.stated == "" {
+		return false
 	}
-	return applies
+	c.count(e.String())
+	return true
+}
+
+// count notes that a violation was accepted.
+func (c *Checker) count(why string) {
+	r := &c.world.Result
+	if r.Excuses == nil {
+		r.Excuses = map[string]uint64{}
+	}
+	r.Excuses[why]++
 }
 
 // excuses is [Checker.excuses].

@@ -20,7 +20,7 @@ type operated struct {
 	promised map[*world.Errand][]dataCopy // what the new cluster must contain
 	tokens   map[*world.Order]string      // of the cluster that an order has last produced
 	checked  map[uint64]bool              // the clusters that were compared with their plans
-	reverted revert                       // the last one that has written
+	reverted []*revert                    // the last ones that have written, the oldest first
 }
 
 // revert is the first write of a plan to revert keys.
@@ -66,12 +66,20 @@ func (c *Checker) Applied(e *world.Errand, old *states.ClaimRecord) {
 	c.operated.tokens[e.Order] = e.Plan.Token
 }
 
-// Reverting is S16. A run that begins after the same order has written must keep what that has kept,
-// unless another revert came between them: this check follows only the last.
+// recordedReverts is how many reverts a cluster remembers.
+const recordedReverts = 10
+
+// Reverting is S16. A run that begins after the same order has written must keep what that has kept.
 func (c *Checker) Reverting(e *world.Errand, announced int64, keys []*mvccpb.KeyValue) {
 	cluster, _ := e.Node.Etcd.MemberID()
-	last := &c.operated.reverted
-	if last.order != e.Order || last.cluster != cluster || e.Begun <= last.at && last.errand != e {
+	list := &c.operated.reverted
+	i := slices.IndexFunc(*list, func(r *revert) bool { return r.order == e.Order && r.cluster == cluster })
+	if i < 0 {
+		*list = append((*list)[max(0, len(*list)-recordedReverts+1):], &revert{at: c.world.Now})
+		i = len(*list) - 1
+	}
+	last := (*list)[i]
+	if e.Begun <= last.at && last.errand != e { // it is the first run, or was planned beside that
 		*last = revert{e.Order, e, cluster, announced, c.world.Now}
 	}
 	for _, kv := range keys {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 )
 
 // Check is an invariant. Each of its functions belongs to a moment, and returns an error if the invariant does not hold then.
@@ -20,9 +22,11 @@ type Check struct {
 	Archived func(*Object) error  // after each request to create an object of the archive
 	Second   func(*Checker) error // each second, if the cluster is archived
 	Clients  func(*Checker) error // each second
+	Promised func(*Checker) error // each second, in the tier of the guarantees
 }
 
-// checks are all invariants: S is safety of the cluster, C is what a command must not do, L is what must happen in time, A is the archive.
+// checks are all invariants: S is safety of the cluster, C is what a command must not do, L is what must happen in time, A is the archive,
+// and G the numbers of docs/guarantees.md.
 // Stored plans are named after these IDs, so they are never renumbered, and have gaps.
 var checks = []Check{
 	{ID: "S1", Event: (*Checker).oneCluster, Says: "a second cluster never serves while an instance that is not terminated has a voter's data of the first, and the first never serves beside the second"},
@@ -67,6 +71,9 @@ var checks = []Check{
 	{ID: "A3", Second: (*Checker).archivesInTime, End: archivedAtLast, Says: "everything older than 90 s can be restored, or than six minutes after a gap"},
 	{ID: "A4", Event: (*Checker).restoresAll, Says: "a restored cluster begins with everything that was archived, and with every acknowledged write if its group was scaled to zero"},
 	{ID: "A5", Archived: findsNoDamage, Says: "no verification finds damage in an archive that no fault has damaged"},
+	{ID: "G1", Promised: (*Checker).losesLittle, Says: "no more seconds of acknowledged writes are lost than the guarantees state"},
+	{ID: "G2", Promised: (*Checker).waitsLittle, Says: "a correctly configured client waits no longer for a write than the guarantees state"},
+	{ID: "G3", Promised: (*Checker).lagsLittle, Says: "the archive lacks no more seconds of acknowledged writes than the guarantees state"},
 }
 
 // ask runs the functions of one moment.
@@ -74,10 +81,28 @@ func ask[T any](c *Checker, at T, of func(*Check) func(T) error) {
 	for i := range checks {
 		if look := of(&checks[i]); look != nil {
 			if err := look(at); err != nil {
-				c.world.Fail(checks[i].ID, "%v", err)
+				c.fail(checks[i].ID, err)
 			}
 		}
 	}
+}
+
+// afterTampering are the invariants that hold even then: no write is lost silently, no server starts
+// on swapped data, the archive is exact, and the rules have no defect.
+var afterTampering = []string{"S4", "S9", "S12", "S13", "A1", "A2"}
+
+// isTampered reports whether only [afterTampering] must hold.
+func (c *Checker) isTampered() bool {
+	return c.world.Plan.Tier == plan.Tampering && c.world.History.IsTampered
+}
+
+// fail ends the run, or counts a violation that its tier accepts.
+func (c *Checker) fail(invariant string, violation error) {
+	if c.isTampered() && !slices.Contains(afterTampering, invariant) {
+		c.count(invariant + ": the tier does not demand it")
+		return
+	}
+	c.world.Fail(invariant, "%v", violation)
 }
 
 // Table lists the invariants for people.
@@ -110,6 +135,7 @@ func (c *Check) when() string {
 		{c.End != nil, "at the end"},
 		{c.Archived != nil, "after each request to create an object of the archive"},
 		{c.Clients != nil, "each second"},
+		{c.Promised != nil, "each second, in the tier of the guarantees"},
 		{c.Second != nil, "each second, if the cluster is archived"},
 	} {
 		if moment.used {

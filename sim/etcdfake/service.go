@@ -56,3 +56,12 @@ func (n *Node) Connect(endpoint string) (*Node, error) {
 	}
 	return nil, Timeout
 }
+
+// Probe returns why a client gets no response at an address, or else why its write would fail. It writes nothing.
+func (w *World) Probe(address string) (connect, write error) {
+	p, err := w.route(address, address, ClientPort)
+	if err != nil {
+		return err, err
+	}
+	return nil, p.writes(false)
+}

@@ -18,6 +18,8 @@ type class struct {
 	at   place     // what it strikes
 	does string    // what happens, for people
 
+	tampers bool // only the tier of tampering has it
+
 	share float64       // of the runs that have it; 0: only if it is asked for
 	rate  between       // how often: a chance for each call, or the mean seconds between two
 	least time.Duration // how long one lasts: from least to most

@@ -14,8 +14,40 @@ const longQuiet = 1.0 / 500
 // defaultStack is the part of the runs whose group matches the CloudFormation template.
 const defaultStack = 0.56
 
-// Draw draws the plan of a seed.
-func Draw(seed uint64) plan.Plan {
+// Draw draws the plan of a seed, in its tier.
+func Draw(seed uint64) plan.Plan { return DrawIn(plan.TierOf(seed), seed) }
+
+// DrawIn draws the plan of a seed in any tier.
+func DrawIn(tier plan.Tier, seed uint64) plan.Plan {
+	if tier == plan.Guarantees {
+		return drawGuarantees(seed)
+	}
+	p := drawAny(seed)
+	p.Tier = tier
+	tampers := func(r plan.Rate) bool { return byName[r.Kind].tampers }
+	switch {
+	case tier == plan.Accidents:
+		p.Rates = slices.DeleteFunc(p.Rates, tampers)
+	case tier == plan.Tampering && !slices.ContainsFunc(p.Rates, tampers):
+		p.Rates = append(p.Rates, drawTampering(seed))
+	}
+	if p.Makes(ZoneIsolated) && plan.NewRandom(seed, "hours").Chance(5*longRun) {
+		p.Chaos = plan.Span(3 * time.Hour)
+	}
+	return p
+}
+
+// drawTampering draws the rate of one class that tampers, so that a run is likely to have it.
+func drawTampering(seed uint64) plan.Rate {
+	s := plan.NewRandom(seed, "tampering")
+	all := slices.DeleteFunc(slices.Clone(classes), func(c class) bool { return !c.tampers || c.needs != nil })
+	r := all[s.Below(len(all))].drawRate(s)
+	r.Every = min(r.Every, plan.Span(5*time.Minute))
+	return r
+}
+
+// drawAny draws a plan without a tier.
+func drawAny(seed uint64) plan.Plan {
 	chance := func(name string, p float64) bool { return plan.NewRandom(seed, name).Chance(p) }
 	s := plan.NewRandom(seed, "plan")
 	p := plan.Plan{
@@ -119,7 +151,7 @@ func only(seed uint64, k plan.Kind) (rates []plan.Rate) {
 
 // Alone is the plan of a seed with faults of one class only. It takes less time than a drawn plan.
 func Alone(seed uint64, k plan.Kind) plan.Plan {
-	p := Draw(seed)
+	p := drawAny(seed)
 	p.Chaos /= 2
 	p.Newer /= 2
 	p.Rekey /= 2
@@ -132,7 +164,7 @@ func Alone(seed uint64, k plan.Kind) plan.Plan {
 
 // Rich is the plan of a seed with five instances, and two hours of faults of many classes.
 func Rich(seed uint64) plan.Plan {
-	p := Draw(seed)
+	p := drawAny(seed)
 	p.Newer = plan.Span(2 * float64(time.Hour) / float64(p.Chaos) * float64(p.Newer))
 	p.Nodes = 5
 	p.Chaos = plan.Span(2 * time.Hour)

@@ -63,6 +63,9 @@ func (f *Injector) Run() {
 			}
 		}
 	}
+	if p.Only == nil && p.Tier == plan.Guarantees {
+		f.strikeWhenWhole(plan.NewRandom(p.Seed, "failures"))
+	}
 	if p.InPlace {
 		f.world.At(time.Duration(p.Newer), f.reconfigure)
 	}
@@ -177,6 +180,10 @@ func (f *Injector) begin(n *world.Node, e plan.Fault, end func()) bool {
 func (f *Injector) record(e plan.Fault) {
 	w := f.world
 	f.Happened = append(f.Happened, e)
+	w.History.IsTampered = w.History.IsTampered || byName[e.Kind].tampers
+	if w.Plan.Tier == plan.Guarantees {
+		w.History.Failures, w.History.IsSettled = append(w.History.Failures, e), false
+	}
 	w.Note(e.Kind.String())
 	w.Result.Coverage.Faults[e.Kind]++
 	for _, n := range w.Launched() {

@@ -48,11 +48,7 @@ func drawLink(f *Injector, s *plan.Random, e *plan.Fault) bool {
 }
 
 func cutZone(f *Injector, n *world.Node, e plan.Fault) {
-	zone := func(n *world.Node) string {
-		in, _ := f.world.Cloud.Instance(n.ID)
-		return in.Zone
-	}
-	f.cut(nil, e, f.world.Network.Between(func(a, b *world.Node) bool { return (zone(a) == zone(n)) != (zone(b) == zone(n)) }))
+	f.cut(nil, e, f.world.Network.Between(func(a, b *world.Node) bool { return (zoneOf(a) == zoneOf(n)) != (zoneOf(b) == zoneOf(n)) }))
 }
 
 func cutRegion(f *Injector, _ *world.Node, e plan.Fault) {

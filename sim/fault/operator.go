@@ -24,13 +24,13 @@ func drawCommand(f *Injector, s *plan.Random, e *plan.Fault) bool {
 	return oneOf(restoreNewest, restoreAt, restoreAt, restoreKept, restoreKept, recoverAnyway, revertKeys, revertKeys)(f, s, e)
 }
 
-// runCommand is an operator who acts in the middle of other faults. He says no to a plan with a warning.
+// runCommand is an operator who acts in the middle of other faults. He confirms one in three plans with a warning.
 func runCommand(f *Injector, n *world.Node, e plan.Fault) {
 	w := f.world
 	if w.Plan.Archive == 0 || w.Served() == nil {
 		return
 	}
-	order := &world.Order{Recover: e.What == recoverAnyway, Revert: e.What == revertKeys, Careful: true}
+	order := &world.Order{Recover: e.What == recoverAnyway, Revert: e.What == revertKeys, Careful: e.Size%3 != 0}
 	switch e.What {
 	case restoreAt, revertKeys:
 		order.At(w, time.Duration(e.Size)*time.Second)
@@ -70,5 +70,12 @@ func damageArchive(f *Injector, _ *world.Node, e plan.Fault) {
 	})
 	if damaged {
 		f.record(e)
+	}
+}
+
+func deleteClaim(f *Injector, _ *world.Node, e plan.Fault) {
+	if f.world.Plan.Claim != "nowhere" {
+		f.record(e)
+		f.world.DeleteClaim()
 	}
 }

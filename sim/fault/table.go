@@ -36,6 +36,7 @@ const (
 	Outage        plan.Kind = "aws outage"
 	Replicas      plan.Kind = "replicas"
 	DNSTamper     plan.Kind = "dns tamper"
+	ZoneIsolated  plan.Kind = "zone isolated"
 )
 
 // Most faults of the world are common or rare, in seconds between two.
@@ -68,17 +69,20 @@ func init() {
 		{name: PauseAtCall, at: atAWS | atEtcd | atCommand, does: "the daemon is paused right before the call or command, and continues with it later", share: 0.15, rate: between{0.0001, 0.02}, most: 30 * time.Minute, acts: pausable},
 		{name: "daemon pause", at: onDaemon, does: "the daemon is paused; what it has sent takes effect, and answers wait", share: 0.15, rate: common, most: 30 * time.Minute, happen: pauseDaemon},
 		{name: EndAtCall, at: atAWS | atEtcd | atCommand, does: "the group terminates the instance, and the daemon dies right before the call or command", share: 0.1, rate: between{0.00001, 0.001}, draw: keepsData},
+		{name: "daemon down", at: onDaemon, does: "the daemon dies, and is started again only later; its etcd continues", rate: common, most: 5 * time.Minute, happen: stopDaemon},
 		{name: DaemonRestart, at: onDaemon, does: "the daemon gets SIGTERM", share: 0.3, rate: common, happen: restartDaemon},
 		{name: "shutdown cut short", at: onDaemon, does: "the daemon gets SIGTERM, and SIGKILL before it is done", share: 0.15, rate: common, most: 90 * time.Second, happen: cutShutdown},
 		{name: "record lost", at: onDaemon, does: "the daemon dies, and the record beside the data is missing, outdated, or without the note that the member has joined; etcd can crash too", share: 0.15, rate: common, draw: drawRecordLoss, happen: loseRecord},
 		{name: "older minor wanted", at: onDaemon, does: "the daemon restarts with a configuration that names the older minor; later this is corrected", share: 0.1, rate: common, most: 15 * time.Minute, happen: rollBackConfig},
-		{name: "second daemon", at: onDaemon, does: "a second daemon runs on the instance for a while", share: 0.1, rate: common, most: 10 * time.Minute, happen: addSecondDaemon},
+		{name: "second daemon", tampers: true, at: onDaemon, does: "a second daemon runs on the instance for a while", share: 0.1, rate: common, most: 10 * time.Minute, happen: addSecondDaemon},
 		{name: "clock jump", at: onDaemon, does: "the daemon restarts with a clock that is wrong by up to an hour", share: 0.15, rate: common, most: time.Hour, draw: drawDirection, happen: jumpClock},
 		{name: "clock drift", at: onDaemon, does: "the clock of the instance runs up to 10 % too fast or too slow", share: 0.15, rate: common, most: 30 * time.Minute, draw: drawDrift, happen: driftClock},
 
 		// Instances.
 		{name: LateLaunch, at: atBoot, does: "the daemon starts minutes after its instance", share: 0.35, rate: between{1, 1}, most: 10 * time.Minute},
 		{name: Terminate, at: onInstance, does: "the group terminates the instance", share: 0.35, rate: common, draw: keepsData, happen: terminate},
+		{name: "instance ends", at: onInstance, does: "EC2 terminates the instance, without a lifecycle hook", rate: common, draw: keepsData, happen: endOne},
+		{name: "majority ends", at: onInstance, does: "EC2 terminates all other instances", rate: rare, happen: endMajority},
 		{name: "spot notice", at: onInstance, does: "EC2 interrupts the spot instance after two minutes of notice", share: 0.15, rate: common, draw: keepsData, happen: spotNotice},
 		{name: "warned", at: onInstance, does: "AWS recommends to rebalance the instance, or announces maintenance, which it cancels in the end", share: 0.15, rate: common, most: 30 * time.Minute, draw: oneOf("rebalance", "system-reboot", "instance-retirement"), happen: warn},
 		{name: "reboot", at: onInstance, does: "the instance reboots", share: 0.3, rate: common, happen: reboot},
@@ -115,13 +119,13 @@ func init() {
 		{name: Corrupt, at: onEtcd, does: "the data of the member is unreadable", share: 0.35, rate: common, draw: keepsData, happen: harmData},
 		{name: Damage, at: onEtcd, does: "the data directory lacks its log or its database", share: 0.15, rate: common, draw: drawDamage, happen: harmData},
 		{name: "data differs", at: onEtcd, does: "the database of the member has other data than the others have, until the daemons or an operator repair it", share: 0.1, rate: rare, least: 10 * time.Minute, most: 20 * time.Minute, happen: differ},
-		{name: "wrong volume", at: onEtcd, does: "the data of another instance is on the disk", share: 0.1, rate: rare, draw: drawVolume, happen: wrongVolume},
-		{name: "forced apart", at: onEtcd, does: "an operator opens the data once with --force-new-cluster, on other ports, and starts the daemon again", share: 0.03, rate: rare, happen: byHand(ForceApart)},
-		{name: "forced", at: onEtcd, does: "somebody starts the server with --force-new-cluster: it is a cluster of its own, and tells the others that they were removed", share: 0.05, rate: rare, happen: byHand(Force)},
-		{name: "repair by hand", at: onEtcd, does: "the quorum is lost, and an operator forces one or two members that may lack the last writes, or restores a snapshot", share: 0.15, rate: rare, least: time.Minute, most: 15 * time.Minute, draw: drawRepair, happen: repairByHand},
-		{name: "data restored", at: onEtcd, does: "somebody restores an old snapshot into the data directory, with the IDs of the member", share: 0.05, rate: rare, happen: byHand(RestoreData)},
-		{name: "data copied", at: onEtcd, does: "somebody copies the data directory of another member, without the record beside it", share: 0.05, rate: rare, draw: drawOther, happen: copyByHand},
-		{name: "data put back", at: onEtcd, does: "somebody puts back the data directory that the member had before it joined again", share: 0.1, rate: common, happen: byHand(PutBack), needs: []plan.Kind{"member removed by hand"}},
+		{name: "wrong volume", tampers: true, at: onEtcd, does: "the data of another instance is on the disk", share: 0.1, rate: rare, draw: drawVolume, happen: wrongVolume},
+		{name: "forced apart", tampers: true, at: onEtcd, does: "an operator opens the data once with --force-new-cluster, on other ports, and starts the daemon again", share: 0.03, rate: rare, happen: byHand(ForceApart)},
+		{name: "forced", tampers: true, at: onEtcd, does: "somebody starts the server with --force-new-cluster: it is a cluster of its own, and tells the others that they were removed", share: 0.05, rate: rare, happen: byHand(Force)},
+		{name: "repair by hand", tampers: true, at: onEtcd, does: "the quorum is lost, and an operator forces one or two members that may lack the last writes, or restores a snapshot", share: 0.15, rate: rare, least: time.Minute, most: 15 * time.Minute, draw: drawRepair, happen: repairByHand},
+		{name: "data restored", tampers: true, at: onEtcd, does: "somebody restores an old snapshot into the data directory, with the IDs of the member", share: 0.05, rate: rare, happen: byHand(RestoreData)},
+		{name: "data copied", tampers: true, at: onEtcd, does: "somebody copies the data directory of another member, without the record beside it", share: 0.05, rate: rare, draw: drawOther, happen: copyByHand},
+		{name: "data put back", tampers: true, at: onEtcd, does: "somebody puts back the data directory that the member had before it joined again", share: 0.1, rate: common, happen: byHand(PutBack), needs: []plan.Kind{"member removed by hand"}},
 		{name: Canary, at: onGroup, does: "an acknowledged write is lost, which no daemon can prevent: proves that checks notice", share: 0, rate: common, happen: loseWrite},
 		{name: "downgrade enabled", at: onGroup, does: "an operator enables a downgrade of the cluster, and cancels it later", share: 0.05, rate: rare, most: 10 * time.Minute, happen: enableDowngrade},
 		{name: "alarm", at: onEtcd, does: "etcd refuses writes: NOSPACE or CORRUPT alarm", share: 0.1, rate: between{5 * minute, 0.5 * hour}, most: 10 * time.Minute, draw: oneOf("NOSPACE", "CORRUPT"), happen: raiseAlarm},
@@ -141,6 +145,7 @@ func init() {
 		{name: "partition", at: onNetwork, does: "the instance is cut off from the others: completely, in one direction, or on one port", share: 0.2, rate: common, most: 15 * time.Minute, draw: drawPartition, happen: partition},
 		{name: "link cut", at: onNetwork, does: "two instances are cut off from each other", share: 0.15, rate: common, most: 15 * time.Minute, draw: drawLink, happen: partition},
 		{name: "zone cut", at: onNetwork, does: "an availability zone is cut off from the others", share: 0.1, rate: common, most: 15 * time.Minute, happen: cutZone},
+		{name: ZoneIsolated, at: onNetwork, does: "one or two availability zones are cut off, with the instances that are launched there later; they can lose AWS and their status checks too, and an operator can run recover outside", share: 0.15, rate: rare, least: time.Minute, most: 3 * time.Hour, draw: drawIsolation, happen: isolateZones},
 		{name: "region cut", at: onNetwork, does: "the regions are cut off from each other", share: 0.2, rate: common, most: 15 * time.Minute, draw: drawRegion, happen: cutRegion},
 
 		// The group.
@@ -148,6 +153,8 @@ func init() {
 		{name: ResizeFar, at: onGroup, does: "the desired capacity changes to 1, 2 or 7", share: 0.1, rate: rare, draw: drawFar, happen: resize},
 		{name: "rebalance", at: onInstance, does: "the group launches an extra instance, and then terminates one in the largest zone", share: 0.1, rate: rare, draw: keepsData, happen: rebalance},
 		{name: "group refresh", at: onGroup, does: "an instance refresh of Auto Scaling replaces all instances", share: 0.1, rate: rare, draw: drawSeconds, happen: groupRefresh},
+		{name: "upgrade", at: onGroup, does: "all daemons get the newest minor in their configuration", rate: common, happen: upgrade},
+		{name: "wrong setting", at: onGroup, does: "an instance refresh launches instances with a harmful setting, until it is rolled back", rate: rare, least: time.Minute, most: 10 * time.Minute, happen: rollOutWrongSetting},
 		{name: "detached", at: onInstance, does: "an operator detaches the instance from the group, and terminates it some minutes later", share: 0.1, rate: rare, most: 15 * time.Minute, draw: keepsData, happen: detach},
 		{name: "standby", at: onInstance, does: "an operator puts the instance into standby, and takes it back later", share: 0.1, rate: rare, most: 15 * time.Minute, happen: park},
 		{name: "slow launches", at: onGroup, does: "new instances are pending for up to a minute", share: 0.1, rate: common, most: 20 * time.Minute, draw: drawSeconds, happen: inAWS(launchSlowly), needs: []plan.Kind{Terminate}},
@@ -180,6 +187,7 @@ func init() {
 		// The hosted zone.
 		{name: DNSTamper, at: onZone, does: "someone deletes a record of the cluster", share: 0.3, rate: common, draw: drawRecord, happen: tamperDNS},
 		{name: "dns overwritten", at: onZone, does: "someone puts another address into the record of the cluster", share: 0.15, rate: common, draw: drawAddressRecord, happen: overwriteDNS},
+		{name: "claim deleted", tampers: true, at: onZone, does: "someone deletes the claim", share: 0.1, rate: rare, happen: deleteClaim},
 		{name: "zone busy", at: onZone, does: "Route53 refuses changes: PriorRequestNotComplete", share: 0.15, rate: common, most: 15 * time.Minute, happen: holdZone},
 		{name: "zone slow", at: onZone, does: "Route53 is busy for up to a minute after each change", share: 0.1, rate: common, most: 15 * time.Minute, draw: drawSeconds, happen: inAWS(slowChanges)},
 		{name: "zone missing", at: onZone, does: "the hosted zone is missing", share: 0.1, rate: common, most: 15 * time.Minute, happen: hideHostedZone},

@@ -1,8 +1,11 @@
 package fault
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 )
@@ -28,7 +31,7 @@ func TestTable_IsComplete(t *testing.T) {
 
 func TestDraw_RatesOfAClassDoNotDependOnOthers(t *testing.T) {
 	for seed := range uint64(300) {
-		p := Draw(seed)
+		p := drawAny(seed)
 		for _, r := range p.Rates {
 			if p.Mode != plan.Swarm {
 				continue
@@ -47,11 +50,36 @@ func TestDraw_SomeRunsStayQuietForADay(t *testing.T) {
 	const many = 5000
 	days := 0
 	for seed := range uint64(many) {
-		if p := Draw(seed); time.Duration(p.Quiet) == 24*time.Hour {
+		if p := drawAny(seed); time.Duration(p.Quiet) == 24*time.Hour {
 			days++
 		}
 	}
 	if days < many/1000 || days > many/100 {
 		t.Errorf("%d of %d runs do", days, many)
+	}
+}
+
+func TestDraw_KeepsTheTiersApart(t *testing.T) {
+	seeds := map[plan.Tier]int{}
+	for seed := range uint64(200) {
+		p := Draw(seed)
+		seeds[p.Tier]++
+		tampers := slices.ContainsFunc(p.Rates, func(r plan.Rate) bool { return byName[r.Kind].tampers })
+		if tampers != (p.Tier == plan.Tampering) {
+			t.Errorf("seed %d of tier %s has a class that tampers: %v", seed, p.Tier, tampers)
+		}
+	}
+	if seeds[plan.Guarantees] < 100 {
+		t.Errorf("got %d of 200 seeds in the first tier, want at least half", seeds[plan.Guarantees])
+	}
+}
+
+func TestGuarantees_NameClassesOfTheTable(t *testing.T) {
+	for _, row := range guarantee.Rows() {
+		for _, f := range row.Faults {
+			if c := byName[f.Kind]; c == nil || c.tampers {
+				t.Errorf("%s: %q is no class of natural faults", row.Failure, f.Kind)
+			}
+		}
 	}
 }

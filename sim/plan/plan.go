@@ -13,6 +13,7 @@ import (
 // are drawn, so it stays the same run when that changes.
 type Plan struct {
 	Seed  uint64           `json:"seed"`
+	Tier  Tier             `json:"tier,omitempty"`
 	Nodes int              `json:"nodes"` // desired capacity of the group
 	Chaos Span             `json:"chaos"` // how long faults strike
 	Quiet Span             `json:"quiet"` // how long the cluster must then stay as it is
@@ -112,6 +113,9 @@ func (p *Plan) Group() string {
 		return fmt.Sprintf("scenario %s: %d nodes, claim in %s", p.Scenario, p.Nodes, p.Claim)
 	}
 	s := fmt.Sprintf("seed %d: %d nodes, claim in %s, %s of chaos", p.Seed, p.Nodes, p.Claim, time.Duration(p.Chaos).Round(time.Second))
+	if p.Tier != "" {
+		s += ", tier " + string(p.Tier)
+	}
 	if p.Old || p.Long {
 		s += fmt.Sprintf(", etcd %v", p.Servers())
 	}
@@ -145,7 +149,7 @@ func (p *Plan) Group() string {
 	if p.Rekey > 0 {
 		s += fmt.Sprintf(", the authority key changes after %s", time.Duration(p.Rekey).Round(time.Second))
 	}
-	if p.Newer > 0 {
+	if p.Newer > 0 && p.Tier != Guarantees { // there a fault begins the upgrade
 		s += fmt.Sprintf(", the newest minor is wanted after %s", time.Duration(p.Newer).Round(time.Second))
 		if p.InPlace {
 			s += " by running daemons too"

@@ -13,6 +13,7 @@ type Result struct {
 	Violation *Violation        // nil: every invariant held
 	Excused   string            // why the run did not have to converge; empty: it did
 	Excuses   map[string]uint64 // how often a check was excused, by invariant and excuse
+	Costs     Costs             // of the failures, in the tier of the guarantees
 	Events    uint64
 	Simulated time.Duration
 	Hash      uint64       // of everything that happened: two runs are the same if it is

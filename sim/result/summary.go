@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
@@ -14,18 +13,19 @@ import (
 
 // Summary is the outcome of many runs. Summaries of parts of a campaign can be merged.
 type Summary struct {
-	Of         string            `json:"of,omitempty"` // what was run; empty: seeds
-	Seeds      uint64            `json:"seeds"`
-	Twice      uint64            `json:"run_twice"` // of them; both runs were the same
-	Events     uint64            `json:"events"`
-	Hash       uint64            `json:"hash"` // the sum of the hashes of all runs, which does not depend on their order
-	Simulated  time.Duration     `json:"-"`
-	Hours      float64           `json:"simulated_hours"`
-	Seconds    float64           `json:"seconds"` // of real time, on all machines together
-	Coverage   Coverage          `json:"coverage"`
-	Excused    map[string]uint64 `json:"excused"` // how many runs did not have to converge, by reason
-	Excuses    map[string]uint64 `json:"excuses"` // in how many runs a check was excused, by invariant and excuse
-	Violations []Broken          `json:"violations"`
+	Of         string                    `json:"of,omitempty"` // what was run; empty: seeds
+	Seeds      uint64                    `json:"seeds"`
+	Twice      uint64                    `json:"run_twice"` // of them; both runs were the same
+	Events     uint64                    `json:"events"`
+	Hash       uint64                    `json:"hash"` // the sum of the hashes of all runs, which does not depend on their order
+	Simulated  time.Duration             `json:"-"`
+	Hours      float64                   `json:"simulated_hours"`
+	Seconds    float64                   `json:"seconds"` // of real time, on all machines together
+	Coverage   Coverage                  `json:"coverage"`
+	Excused    map[string]uint64         `json:"excused"` // how many runs did not have to converge, by reason
+	Excuses    map[string]uint64         `json:"excuses"` // in how many runs a check was excused, by invariant and excuse
+	Tiers      map[plan.Tier]TierSummary `json:"tiers,omitempty"`
+	Violations []Broken                  `json:"violations"`
 }
 
 // Broken is a violation, and how to replay it.
@@ -57,6 +57,9 @@ func (s *Summary) Count(r *Result) {
 	s.Simulated += r.Simulated
 	s.Hours = s.Simulated.Hours()
 	s.Coverage.Add(&r.Coverage)
+	if r.Plan.Tier != "" {
+		s.addTier(r.Plan.Tier, summaryOf(r))
+	}
 	if r.Excused != "" {
 		add(&s.Excused, r.Excused, 1)
 	}
@@ -88,6 +91,9 @@ func (s *Summary) Merge(o *Summary) {
 	}
 	for why, n := range o.Excuses { // in any order: sums of integers
 		add(&s.Excuses, why, n)
+	}
+	for tier, t := range o.Tiers { // in any order: each has its own sums
+		s.addTier(tier, t)
 	}
 	s.Violations = append(s.Violations, o.Violations...)
 	slices.SortStableFunc(s.Violations, func(a, b Broken) int { return cmp.Compare(a.Seed, b.Seed) })
@@ -122,8 +128,13 @@ func (s *Summary) Print(out io.Writer) {
 	if s.Twice > 0 {
 		fmt.Fprintf(out, "%d %s were run twice, and both runs were the same event for event\n", s.Twice, runs)
 	}
-	for _, why := range slices.Sorted(maps.Keys(s.Excuses)) {
-		fmt.Fprintf(out, "  excused in %4d: %s\n", s.Excuses[why], why)
+	for _, tier := range plan.Tiers() {
+		if t, has := s.Tiers[tier]; has {
+			t.print(out, tier)
+		}
+	}
+	if len(s.Tiers) == 0 {
+		printExcuses(out, s.Excuses)
 	}
 	for _, v := range s.Violations {
 		fmt.Fprintf(out, "  %s breaks %s: %s %s\n", v.run(), v.Invariant, v.Detail, v.File)

@@ -103,3 +103,9 @@ func (n *Node) Keeps(c *etcdfake.Cluster) bool {
 	_, err := n.Etcd.Kept(c.ID())
 	return !n.Terminated && n.World.History.Replaced[c.ID()] && err == nil
 }
+
+// IsRefreshing reports whether an instance refresh of the first group has not ended.
+func (w *World) IsRefreshing() bool {
+	g, _ := w.Cloud.Group(GroupName)
+	return len(g.Refreshes) > 0 && g.Refreshes[0].EndedAt.IsZero()
+}

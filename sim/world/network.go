@@ -10,6 +10,7 @@ import (
 type Network struct {
 	world      *World
 	partitions []*[]etcdfake.Break // that have not ended
+	isolations []*isolation        // that have not ended
 	walls      *[]etcdfake.Break   // of these the one between the regions; nil: the regions reach each other
 }
 
@@ -53,8 +54,11 @@ func (n *Network) separateRegions() {
 	n.partitions = append(n.partitions, n.walls)
 }
 
-// applyRules cuts the connections between regions that no security group permits.
+// applyRules cuts the connections of isolated instances, and those between regions that no security group permits.
 func (n *Network) applyRules() {
+	for _, i := range n.isolations {
+		n.extend(i)
+	}
 	if n.walls == nil {
 		return
 	}
@@ -63,4 +67,43 @@ func (n *Network) applyRules() {
 		return !from.Terminated && !to.Terminated && from.Region != to.Region && !security[to.Region].Permits(from.Address, 2379, 2380)
 	})
 	n.Restore()
+}
+
+// isolation is a partition whose sides are places, so that it also cuts instances that boot later.
+type isolation struct {
+	isInside func(*Node) bool
+	enters   func(*Node)
+	inside   []*Node
+	cuts     *[]etcdfake.Break
+}
+
+// Isolate cuts the instances inside off from all others, and from clients, until restore is called.
+// It calls enters once for each of them.
+func (n *Network) Isolate(isInside func(*Node) bool, enters func(*Node)) (restore func()) {
+	i := &isolation{isInside: isInside, enters: enters, cuts: &[]etcdfake.Break{}}
+	n.isolations, n.partitions = append(n.isolations, i), append(n.partitions, i.cuts)
+	n.extend(i)
+	return func() {
+		n.isolations = slices.DeleteFunc(n.isolations, func(other *isolation) bool { return other == i })
+		*i.cuts = nil
+		n.Restore()
+	}
+}
+
+func (n *Network) extend(i *isolation) {
+	for _, node := range n.world.Nodes {
+		if !node.Terminated && !slices.Contains(i.inside, node) && i.isInside(node) {
+			i.inside = append(i.inside, node)
+			i.enters(node)
+		}
+	}
+	*i.cuts = n.Between(func(from, to *Node) bool {
+		return !from.Terminated && !to.Terminated && slices.Contains(i.inside, from) != slices.Contains(i.inside, to)
+	})
+	n.Restore()
+}
+
+// IsIsolated reports whether [Network.Isolate] cuts an instance off now.
+func (n *Network) IsIsolated(node *Node) bool {
+	return slices.ContainsFunc(n.isolations, func(i *isolation) bool { return slices.Contains(i.inside, node) })
 }

@@ -48,7 +48,6 @@ func (w *World) FailOver() {
 
 // startOver deletes the claim and some types of records, and sets --restore-from.
 func (w *World) startOver(restoreFrom string, types ...string) {
-	ctx := context.Background()
 	for _, c := range w.Etcd.Clusters() {
 		w.History.Replaced[c.ID()], w.History.Confirmed[c.ID()] = true, true
 	}
@@ -58,6 +57,15 @@ func (w *World) startOver(restoreFrom string, types ...string) {
 			n.Daemon.Kill() // the next one has the setting
 		}
 	}
+	w.deleteRecords(types...)
+}
+
+// DeleteClaim deletes only the claim.
+func (w *World) DeleteClaim() { w.deleteRecords("TXT") }
+
+// deleteRecords deletes the claim in S3, and some types of records.
+func (w *World) deleteRecords(types ...string) {
+	ctx := context.Background()
 	if w.Plan.Claim == "s3" {
 		_, err := w.Cloud.S3(Operator).DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String(bucket), Key: aws.String(effects.ClaimKey(GroupName))})
 		must(err)
@@ -70,11 +78,11 @@ func (w *World) startOver(restoreFrom string, types ...string) {
 		for _, v := range r.Values {
 			set.ResourceRecords = append(set.ResourceRecords, r53types.ResourceRecord{Value: aws.String(v)})
 		}
-		_, err := w.Cloud.Route53(Operator).ChangeResourceRecordSets(ctx, &route53.ChangeResourceRecordSetsInput{
+		// Another fault can make Route53 refuse it.
+		_, _ = w.Cloud.Route53(Operator).ChangeResourceRecordSets(ctx, &route53.ChangeResourceRecordSetsInput{
 			HostedZoneId: aws.String(w.ZoneID),
 			ChangeBatch:  &r53types.ChangeBatch{Changes: []r53types.Change{{Action: r53types.ChangeActionDelete, ResourceRecordSet: set}}},
 		})
-		must(err)
 	}
 }
 

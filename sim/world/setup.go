@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
+	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -98,8 +100,12 @@ func must(err error) {
 // writeForever is a client that writes to some instance every 2 s, and keeps the ledger.
 func (w *World) writeForever() {
 	w.At(2*time.Second, func() {
-		if len(w.Nodes) > 0 {
-			if n := w.Nodes[w.client.Below(len(w.Nodes))]; !n.Daemon.Sheds {
+		nodes := w.Nodes
+		if w.Plan.Tier == plan.Guarantees { // it measures seconds of writes, so it needs all of them
+			nodes = slices.DeleteFunc(w.Running(), func(n *Node) bool { return !n.Serves() })
+		}
+		if len(nodes) > 0 {
+			if n := nodes[w.client.Below(len(nodes))]; !n.Daemon.Sheds {
 				w.write(n.Address)
 			}
 		}

@@ -110,6 +110,9 @@ type History struct {
 	Damaged         map[string]time.Duration // when a fault has damaged one of them
 	ArchiveHindered time.Duration            // until when something hindered the writers of the archive: a slow or failed request, or a large database
 	Tampered        string                   // type and name of the DNS record that was changed last
+	IsTampered      bool                     // a fault of the tier of tampering has happened
+	Failures        []plan.Fault             // in the tier of the guarantees, the oldest first
+	IsSettled       bool                     // there, the cluster has been whole since the last of them
 	LocksDeleted    int                      // how often the join lock was deleted
 	Removals        map[string]time.Duration // when the removal of a voter was requested, by its address
 }

@@ -42,7 +42,7 @@ var proofs = map[string]proof{
 }
 
 func TestGuarantees_EachRowIsProven(t *testing.T) {
-	rows := guaranteedRows(readPage(t, "guarantees.md"))
+	rows := guaranteedRows(strings.Split(readPage(t, "guarantees.md"), "\n## ")[0])
 	if len(rows) != len(proofs) {
 		t.Errorf("the table has %d rows, and there are proofs of %d", len(rows), len(proofs))
 	}

@@ -1,0 +1,158 @@
+package fault
+
+import (
+	"context"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
+	"github.com/etcd-appliance/etcd-appliance/sim/plan"
+	"github.com/etcd-appliance/etcd-appliance/sim/world"
+)
+
+// longRun is the part of the runs that have the time for a partition of hours.
+const longRun = 0.02
+
+// drawGuarantees draws a plan of the first tier. It has no rates: [Injector.strikeWhenWhole] draws its faults.
+func drawGuarantees(seed uint64) plan.Plan {
+	s := plan.NewRandom(seed, "guarantees")
+	p := plan.Plan{
+		Seed: seed, Tier: plan.Guarantees, Nodes: 3, Recover: plan.Span(5 * time.Minute),
+		Chaos: plan.Span(s.Between(15*time.Minute, 30*time.Minute)), Quiet: plan.Span(3 * time.Minute),
+		Latency: plan.Span(s.Between(20*time.Millisecond, 300*time.Millisecond)),
+	}
+	p.UseDefaultStack()
+	if s.Chance(longRun) {
+		p.Chaos = plan.Span(3 * time.Hour)
+	}
+	if s.Chance(0.5) {
+		p.Newer = p.Chaos + plan.Span(1000*time.Hour) // until the fault "upgrade"
+	}
+	return p
+}
+
+// strikeWhenWhole makes one failure of the guarantees, or two that overlap, whenever the cluster has
+// recovered from the last ones.
+func (f *Injector) strikeWhenWhole(s *plan.Random) {
+	w := f.world
+	w.At(s.Between(10*time.Second, time.Minute), func() {
+		if !f.active {
+			return
+		}
+		if w.History.IsSettled {
+			first := f.strikeRow(s)
+			if s.Chance(0.5) {
+				w.At(overlap(s, &first), func() {
+					if f.active && f.last() == first {
+						f.strikeRow(s)
+					}
+				})
+			}
+		}
+		f.strikeWhenWhole(s)
+	})
+}
+
+// overlap draws how long after a fault the next one begins. Most repairs take seconds.
+func overlap(s *plan.Random, first *plan.Fault) time.Duration {
+	most := max(time.Duration(first.For), 5*time.Minute)
+	return time.Duration(s.Rate(float64(100*time.Millisecond), float64(most)))
+}
+
+// last returns the newest fault; zero if there is none.
+func (f *Injector) last() plan.Fault {
+	if len(f.Happened) == 0 {
+		return plan.Fault{}
+	}
+	return f.Happened[len(f.Happened)-1]
+}
+
+// strikeRow makes a fault of a random row, unless it is impossible now. It returns the newest fault.
+func (f *Injector) strikeRow(s *plan.Random) plan.Fault {
+	rows := guarantee.Rows()
+	row := &rows[s.Below(len(rows))]
+	how := row.Faults[s.Below(len(row.Faults))]
+	e, c := plan.Fault{Kind: how.Kind}, byName[how.Kind]
+	n := f.someNode(s)
+	if n == nil {
+		return f.last()
+	}
+	if strikesNode(e.Kind) {
+		e.Node = n.Number
+	}
+	if c.draw != nil {
+		c.draw(f, s, &e) // only for the details: a second fault does not spare the quorum
+	}
+	if e.Reckless = true; how.What != "" {
+		e.What = how.What
+	}
+	switch {
+	case how.Lasts > 0:
+		e.For = plan.Span(s.Rate(float64(max(c.least, 5*time.Second)), float64(min(how.Lasts, time.Duration(f.world.Plan.Chaos)))))
+	case e.Kind != AllEnd: // which would terminate one instance after the other
+		e.For = plan.Span(c.least)
+	}
+	f.happen(e)
+	return f.last()
+}
+
+// stopDaemon is a crash after which systemd does not start the daemon for a while. Its etcd continues.
+func stopDaemon(f *Injector, n *world.Node, e plan.Fault) {
+	if n.Daemon.Agent != nil {
+		f.record(e)
+		n.Daemon.StopFor(1000 * time.Hour)
+		life := n.Daemon.Life
+		f.world.Lasts(time.Duration(e.For), func() {
+			if n.Daemon.Life == life && n.On {
+				n.Daemon.Start()
+			}
+		})
+	}
+}
+
+// upgrade gives all daemons the newest minor, as a tag of the group does.
+func upgrade(f *Injector, _ *world.Node, e plan.Fault) {
+	if p := &f.world.Plan; f.world.Now < time.Duration(p.Newer) {
+		f.record(e)
+		p.Newer = plan.Span(f.world.Now)
+		f.reconfigure()
+	}
+}
+
+// rollOutWrongSetting starts a refresh whose instances would harm the cluster. Its rollback corrects the setting.
+func rollOutWrongSetting(f *Injector, _ *world.Node, e plan.Fault) {
+	group := aws.String(world.GroupName)
+	rollBack := func() {
+		f.world.Harm = ""
+		for _, n := range f.world.Running() { // a rollback replaces every instance that has the setting
+			if n.Daemon.Agent != nil && n.Daemon.Rules.Harm != "" {
+				n.Daemon.Kill()
+			}
+		}
+		_, _ = f.groups().CancelInstanceRefresh(context.Background(), &autoscaling.CancelInstanceRefreshInput{AutoScalingGroupName: group})
+	}
+	if f.world.Served() != nil && f.begin(nil, e, rollBack) {
+		f.world.Harm = "--quota-backend-bytes=8 would stop all writes"
+		_, _ = f.groups().StartInstanceRefresh(context.Background(), &autoscaling.StartInstanceRefreshInput{AutoScalingGroupName: group})
+	}
+}
+
+// endOne is a host that fails: EC2 terminates the instance, and no hook delays that.
+func endOne(f *Injector, n *world.Node, e plan.Fault) {
+	if e.Reckless || f.keepsQuorum(n) {
+		f.record(e)
+		f.endInstance(n)
+	}
+}
+
+// endMajority terminates all instances but this one.
+func endMajority(f *Injector, survivor *world.Node, e plan.Fault) {
+	f.record(e)
+	for _, n := range f.world.Running() {
+		if n != survivor {
+			f.endInstance(n)
+		}
+	}
+}
