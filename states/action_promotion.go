@@ -64,6 +64,8 @@ func (t *turn) mustCompare(me *Member) bool {
 // hasWrongCopy reports whether this learner's data differs from the voters', which agree.
 func (t *turn) hasWrongCopy() bool {
 	me, listed := t.Cluster.Member(t.Disk.Member)
-	isCopy := listed && me.Learner && !t.Disk.Joined && t.hasComparison()
-	return isCopy && t.comparesAs(me.ID, No) && !t.votersDiffer()
+	if isCopy := listed && me.Learner && !t.Disk.Joined; !isCopy {
+		return false
+	}
+	return t.hasComparison() && t.comparesAs(me.ID, No) && !t.votersDiffer()
 }

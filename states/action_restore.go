@@ -69,10 +69,17 @@ func (t *turn) hasLostRestoredData() bool {
 // which no member is known to have joined. The claim limits the attempts, because each takes disk space.
 func (t *turn) mayRestoreAgain() bool {
 	r := &t.Claim.Record
-	isAlone := t.Group.Known == Yes && t.Polled.After(t.Process.Exited) && t.silentPeer() == "" && len(t.runningClusters()) == 0
-	isRepeatable := t.inPendingClaim() && r.Token == t.Disk.Token && !r.Restore.Kept && r.Restore.Lost == 0
-	hasFailed := t.Process.Exits >= failedStarts && t.Process.Started.After(t.entered) // earlier servers ran on the data before the restore
-	return t.Disk.isNewlyRestored() && hasFailed && isAlone && isRepeatable
+	switch {
+	case !t.Disk.isNewlyRestored() || !t.inPendingClaim() || r.Token != t.Disk.Token:
+		return false
+	case r.Restore.Kept || r.Restore.Lost != 0:
+		return false // the archive lacks the data, or was tried again already
+	case t.Process.Exits < failedStarts || !t.Process.Started.After(t.entered):
+		return false // earlier servers ran on the data before the restore
+	case t.Group.Known != Yes || !t.Polled.After(t.Process.Exited):
+		return false
+	}
+	return t.silentPeer() == "" && len(t.runningClusters()) == 0
 }
 
 // claimToRestoreAgain returns a claim that restores the lost cluster from its archive, or from its

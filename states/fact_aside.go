@@ -39,7 +39,8 @@ func (r *Review) IsCopiedAs(name string) bool { return strings.Contains(r.Copy, 
 // NeedsComparison reports whether the data is still to be compared with a cluster. A replaced cluster's
 // data is exempt: it gets into kept/ only after an operator has confirmed a plan that names the loss.
 func (d *AsideData) NeedsComparison(cluster uint64) bool {
-	return !d.Kept || !d.Review.Done && !(d.Replaced && d.IsOfOther(cluster))
+	isExempt := d.Replaced && d.IsOfOther(cluster)
+	return !d.Kept || !d.Review.Done && !isExempt
 }
 
 // IsOfOther reports whether the data is known to belong to another cluster.

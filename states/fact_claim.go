@@ -120,6 +120,11 @@ func (r *ClaimRecord) isOf(cluster uint64, peerPort int) bool {
 	return r.ClusterID == cluster || r.State == ClaimPending && r.forms(cluster, peerPort)
 }
 
+// isFormedAs reports whether the leader of a cluster has closed the claim.
+func (r *ClaimRecord) isFormedAs(cluster uint64) bool {
+	return r.State == ClaimFormed && r.ClusterID == cluster
+}
+
 // forms reports whether servers with this list and token form the cluster of that ID.
 func (r *ClaimRecord) forms(cluster uint64, peerPort int) bool {
 	return r.clusterID(false, peerPort) == cluster || r.clusterID(true, peerPort) == cluster

@@ -61,14 +61,21 @@ func (c *Cluster) Votes() (v Votes) {
 	return v
 }
 
+// localMember returns the member of the local server, if a list that was read through quorum has it.
+func (c *Cluster) localMember() (*Member, bool) {
+	m, listed := c.Member(c.Local.MemberID)
+	return m, listed && c.Known == Yes
+}
+
+// isReadAfter reports whether the member list was read through quorum after a moment.
+func (c *Cluster) isReadAfter(moment time.Time) bool { return c.Known == Yes && c.At.After(moment) }
+
 // isOwnList reports whether the member list is the local server's. If a request to it fails,
 // another server responds, and either may have been started with --force-new-cluster.
 func (c *Cluster) isOwnList() bool {
-	if c.Known != Yes || c.Local.Answers != Yes {
-		return false
-	}
-	_, listed := c.Member(c.Local.MemberID)
-	return listed && (c.By == 0 || c.By == c.Local.MemberID)
+	_, listed := c.localMember()
+	isLocal := c.By == 0 || c.By == c.Local.MemberID
+	return listed && isLocal && c.Local.Answers == Yes
 }
 
 // isPlaceholder reports whether a cluster version says nothing about the servers: newer servers
@@ -111,6 +118,12 @@ type Member struct {
 
 // Started reports whether the member has ever published itself to its cluster.
 func (m *Member) Started() bool { return m.ClientURL != "" }
+
+// isVoter reports whether the member votes, and has started.
+func (m *Member) isVoter() bool { return !m.Learner && m.Started() }
+
+// canLead reports whether the member can take over the leadership.
+func (m *Member) canLead() bool { return !m.Learner && m.Health == Yes }
 
 // takesClients reports whether the member is healthy, also for a new client.
 func (m *Member) takesClients() bool { return m.Health == Yes && !m.RefusesClients }

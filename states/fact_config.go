@@ -60,10 +60,12 @@ type Config struct {
 // Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
-	case c.ClientPort <= 0 || c.ClientPort > 65535 || c.PeerPort <= 0 || c.PeerPort > 65535 || c.ClientPort == c.PeerPort:
+	case !isPort(c.ClientPort) || !isPort(c.PeerPort) || c.ClientPort == c.PeerPort:
 		return fmt.Errorf("client port %d and peer port %d: want two different ports between 1 and 65535", c.ClientPort, c.PeerPort)
 	case c.OnTotalLoss != HaltOnTotalLoss && c.OnTotalLoss != NewOnTotalLoss && c.OnTotalLoss != RestoreOnTotalLoss:
 		return fmt.Errorf("on total loss %q: want %q, %q or %q", c.OnTotalLoss, HaltOnTotalLoss, NewOnTotalLoss, RestoreOnTotalLoss)
 	}
 	return nil
 }
+
+func isPort(n int) bool { return 0 < n && n <= 65535 }

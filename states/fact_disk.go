@@ -65,6 +65,15 @@ type Disk struct {
 // isNewlyRestored reports whether the data was restored, and its cluster was not seen to serve yet.
 func (d *Disk) isNewlyRestored() bool { return d.Restored && !d.Joined }
 
+// hasNeverVoted reports whether the record shows a member that has joined or founded a cluster, and
+// was not seen as a voter.
+func (d *Disk) hasNeverVoted() bool { return d.Name != "" && !d.Joined && !d.Restored }
+
+// isUnrecorded reports whether neither a record nor a mark says anything about the data.
+func (d *Disk) isUnrecorded() bool {
+	return d.Name == "" && d.MarkedBy == "" && !d.Joined && !d.Restored
+}
+
 // OwnWrites is the reason for keeping data with writes that may exist nowhere else.
 const OwnWrites = "may have writes of its own"
 

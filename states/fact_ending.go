@@ -43,3 +43,6 @@ const stopTimeout = 5 * time.Second
 func (e *Ending) hasTime(now time.Time) bool {
 	return e.Shutdown != Yes || now.Sub(e.Requested) < stopTimeout
 }
+
+// awaitsTermination reports whether the instance is being terminated, and the daemon was not asked to stop yet.
+func (e *Ending) awaitsTermination() bool { return e.Terminating == Yes && e.Shutdown != Yes }

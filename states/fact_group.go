@@ -51,9 +51,13 @@ func (i *Instance) Up() bool {
 	return i.Address != "" && (i.State == InstanceRunning || i.State == InstancePending)
 }
 
+// isOfGroup reports whether the group lists the instance, to stay or to be terminated.
+func (i *Instance) isOfGroup() bool { return i.InGroup || i.Leaving }
+
 // isOutside reports whether a running instance was detached from the group, or put in standby.
 func (i *Instance) isOutside() bool {
-	return i.State == InstanceRunning && !i.InGroup && !i.Leaving && !i.OtherGroup && i.Left.IsZero()
+	hasGroup := i.isOfGroup() || i.OtherGroup
+	return i.State == InstanceRunning && !hasGroup && i.Left.IsZero()
 }
 
 // IsInstanceID distinguishes an EC2 instance ID from any other name.

@@ -37,6 +37,9 @@ type Process struct {
 	Rejected Rejection
 }
 
+// isUp reports whether a server runs, and was not asked to stop.
+func (p *Process) isUp() bool { return p.Running == Yes && !p.Stopping }
+
 // Rejection is the last client whose TLS handshake has failed because of a certificate. It is only
 // displayed.
 type Rejection struct {

@@ -54,7 +54,7 @@ func (p *Process) isServer(started time.Time) bool {
 
 // listsExternal reports whether the running server has listed an external member.
 func (o *Observation) listsExternal() bool {
-	isCurrent := o.Process.Running == Yes && o.Cluster.At.After(o.Process.Started)
+	isCurrent := o.Process.Running == Yes && o.Cluster.isReadAfter(o.Process.Started)
 	return isCurrent && o.Cluster.isOwnList() && slices.ContainsFunc(o.Cluster.Members, isExternal)
 }
 

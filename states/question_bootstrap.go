@@ -19,7 +19,7 @@ func (t *turn) bootstrapDue() (string, bool) {
 		return "waiting for the bootstrap claim to be read", false
 	case t.Claim.Foreign != "":
 		return "cannot use the bootstrap claim: " + t.Claim.Foreign, false
-	case t.Claim.Store == ClaimInS3 && t.DNS.Configured && t.DNS.Known != Yes && t.Claim.Record.State == ClaimPending && !t.inPendingClaim(): // else they are read together
+	case t.zoneLagsClaim() && t.Claim.Record.State == ClaimPending && !t.inPendingClaim():
 		return "waiting for the hosted zone to be read: it shows whether an earlier cluster has served", false
 	case t.lacksClaim() && t.Archive.Configured:
 		return t.publishedName() + " is published but no claim exists: the cluster may be unreachable; if all its instances are terminated, run etcd-appliance restore --cluster", false
@@ -49,6 +49,11 @@ func (t *turn) bootstrapDue() (string, bool) {
 	}
 }
 
+// zoneLagsClaim reports whether only the claim was read. One in the hosted zone is read together with it.
+func (t *turn) zoneLagsClaim() bool {
+	return t.Claim.Store == ClaimInS3 && t.DNS.Configured && t.DNS.Known != Yes
+}
+
 // hasLostFirstStart reports whether the empty disk has had a server that may have voted in the claim's
 // cluster. If this instance's record still exists, nothing was lost: the server ended before it had a log.
 func (t *turn) hasLostFirstStart() bool {
@@ -76,7 +81,8 @@ func (t *turn) blocksFounding() bool {
 // terminated, is read only after the claim.
 func (t *turn) foundsInVain() bool {
 	exists := func(v Voter) bool { return t.Group.Terminated(v.Instance) == No }
-	return t.inPendingClaim() && t.OnTotalLoss == RestoreOnTotalLoss && len(t.runningClusters()) == 0 && !t.Claim.Record.voters().IsQuorum(exists)
+	wouldBlockRestore := t.OnTotalLoss == RestoreOnTotalLoss && len(t.runningClusters()) == 0
+	return t.inPendingClaim() && wouldBlockRestore && !t.Claim.Record.voters().IsQuorum(exists)
 }
 
 // bootstrapDueWithoutClaim decides without a record of earlier clusters. A cluster that has lost

@@ -39,7 +39,7 @@ func (t *turn) takeCensus(listed []Member) (c census) {
 		}
 	}
 	for i := range t.Group.Instances {
-		if in := &t.Group.Instances[i]; in.InGroup || in.Leaving {
+		if in := &t.Group.Instances[i]; in.isOfGroup() {
 			count(in.ID)
 		}
 	}
@@ -63,6 +63,7 @@ func (t *turn) standingOf(id string, listed []Member) standing {
 		m = listed[i]
 	}
 	isMember := m.ID != 0 || t.Claim.Record.Has(id)
+	isRecovery := len(listed) > 0 // the cluster has formed, and its quorum is terminated
 	switch {
 	case t.Group.Terminated(id) == Yes:
 		return terminated
@@ -70,9 +71,11 @@ func (t *turn) standingOf(id string, listed []Member) standing {
 		return ranked
 	case m.Learner && !m.Started(): // it was only added
 		return empty
-	case t.reportsEmptyDisk(id) && (len(listed) > 0 || !t.isFounder(id)):
+	case t.reportsEmptyDisk(id) && (isRecovery || !t.isFounder(id)):
 		return empty
-	case in.Unhealthy && (!isMember || len(listed) > 0 || t.mayGiveUpMembers()):
+	case in.Unhealthy && !isMember:
+		return givenUp
+	case in.Unhealthy && (isRecovery || t.mayGiveUpMembers()):
 		return givenUp
 	case in.State == InstanceStopped && (in.InGroup || isMember):
 		return stopped

@@ -26,7 +26,7 @@ func (t *turn) claimIsOurs() bool {
 func (t *turn) voterList() []ClaimMember {
 	list := make([]ClaimMember, 0, len(t.Cluster.Members))
 	for i := range t.Cluster.Members {
-		if m := &t.Cluster.Members[i]; !m.Learner && m.Started() {
+		if m := &t.Cluster.Members[i]; m.isVoter() {
 			list = append(list, ClaimMember{ID: m.Key(), Address: m.Address})
 		}
 	}
@@ -38,7 +38,7 @@ func (t *turn) voterList() []ClaimMember {
 // No daemon updates the claim from forced data.
 func (t *turn) isClaimedWithoutSelf() bool {
 	r := &t.Claim.Record
-	return r.State == ClaimFormed && r.ClusterID == t.Cluster.ID && !r.Has(t.Self.ID) && slices.Equal(r.Members, t.voterList())
+	return r.isFormedAs(t.Cluster.ID) && !r.Has(t.Self.ID) && slices.Equal(r.Members, t.voterList())
 }
 
 // claimIsOutdated reports whether the claim was that of this cluster, and is now damaged, or an old
@@ -102,14 +102,17 @@ func (t *turn) restoredFrom() Restore {
 // restoresAfterLoss reports whether a new cluster after a total loss starts with data from the
 // archive. A restore that has begun is continued, whatever the setting is.
 func (t *turn) restoresAfterLoss() bool {
-	return t.Archive.Configured && t.Claim.Record.restores() || t.OnTotalLoss == RestoreOnTotalLoss && !t.neverFormed()
+	hasBegun := t.Archive.Configured && t.Claim.Record.restores()
+	return hasBegun || t.OnTotalLoss == RestoreOnTotalLoss && !t.neverFormed()
 }
 
 // hasOnlyCopy reports whether the new cluster is to start with data that this instance has kept,
 // and has not yet.
 func (t *turn) hasOnlyCopy() bool {
-	return t.inPendingClaim() && t.Claim.Record.Restore.Kept && t.Disk.State == DiskEmpty
+	return t.restoresOwnData() && t.Disk.State == DiskEmpty
 }
+
+func (t *turn) restoresOwnData() bool { return t.inPendingClaim() && t.Claim.Record.Restore.Kept }
 
 // reviewReason is why a restored member stays alone.
 const reviewReason = "waiting for an operator to approve the restored data: run etcd-appliance restore --cluster"

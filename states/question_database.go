@@ -24,8 +24,9 @@ func (t *turn) restartFrees(d *Database) bool { return d.wasteful() && d.free() 
 func (t *turn) defragments() bool {
 	d := &t.Local().Database
 	n, _ := t.Cluster.Voters()
-	return t.restartFrees(d) && n >= 3 && !t.Process.Minor.Less(firstDefragmentingStart) &&
-		t.Now.Sub(t.Process.Started) >= defragmentInterval && t.Disk.Free > uint64(d.Size+1<<30) //nolint:gosec // sizes are positive
+	hasRoom := t.Disk.Free > uint64(d.Size+1<<30) //nolint:gosec // sizes are positive
+	isPossible := n >= 3 && hasRoom && !t.Process.Minor.Less(firstDefragmentingStart)
+	return isPossible && t.restartFrees(d) && t.Now.Sub(t.Process.Started) >= defragmentInterval
 }
 
 // othersDefragment reports whether the server of another member is still to be restarted for its

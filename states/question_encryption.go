@@ -7,7 +7,9 @@ import "fmt"
 func (t *turn) nextEncryption() (Encryption, string) {
 	now := t.Disk.Encryption
 	switch {
-	case !t.Authority || now == AsConfigured || now == Encrypted || now == PeersEncrypted && t.PlainHTTP != No:
+	case !t.Authority || now == AsConfigured || now == Encrypted:
+		return AsConfigured, ""
+	case now == PeersEncrypted && t.PlainHTTP != No: // only an operator closes the port for HTTP
 		return AsConfigured, ""
 	case t.PlainHTTP == Unknown:
 		return AsConfigured, "the cluster was formed without TLS: to encrypt it, run etcd-appliance secure"

@@ -20,13 +20,15 @@ func (t *turn) copiesArchive() bool { return t.RestoreFrom != "" && t.RestoreFro
 // claim leaves no trace.
 func (t *turn) ignoresArchive() bool {
 	servedHere := slices.ContainsFunc(t.DNS.Records, func(r Record) bool { return r.Type == "SRV" })
-	return servedHere || !t.DNS.Configured || t.RestoreFrom == RestoreNothing || t.OnTotalLoss == NewOnTotalLoss
+	wantsEmpty := t.RestoreFrom == RestoreNothing || t.OnTotalLoss == NewOnTotalLoss
+	return servedHere || !t.DNS.Configured || wantsEmpty
 }
 
 // firstClusterBlocked returns why the archive permits no first claim; empty if it does.
 func (t *turn) firstClusterBlocked() string {
 	switch e := &t.Earlier; {
-	case t.Claim.Exists != No || !t.Archive.Configured || t.ignoresArchive() && !t.copiesArchive():
+	case t.Claim.Exists != No || !t.Archive.Configured:
+	case t.ignoresArchive() && !t.copiesArchive():
 	case e.Error != "":
 		return "cannot tell whether there is data to restore: " + e.Error
 	case !e.Known:

@@ -17,8 +17,12 @@ func (t *turn) isMigrating() bool { return t.IsMigrating(t.Existing) }
 
 // mayBeMigrating is [turn.isMigrating] for a server that starts before a member list is known.
 func (t *turn) mayBeMigrating() bool {
-	return t.isMigrating() || t.joinsExisting() && t.Disk.Voters == "" && t.Cluster.Known != Yes
+	return t.isMigrating() || t.hasUnrecordedJoin() && t.Cluster.Known != Yes
 }
+
+// hasUnrecordedJoin reports whether the group joins an existing cluster, and the record names no
+// voters, as it does while one of them is external.
+func (t *turn) hasUnrecordedJoin() bool { return t.joinsExisting() && t.Disk.Voters == "" }
 
 // mayHaveForcedOutOld reports whether --force-new-cluster may have dropped the old members, with writes
 // that only they have. It has not if the running server has listed them, or the cluster was restored.
@@ -31,8 +35,13 @@ const awaitsCommit = "waiting for etcd-appliance migrate commit or finish: until
 
 // isSpare reports whether this instance is no member, only because the migration has no room for it.
 func (t *turn) isSpare() bool {
-	waits := t.State == Joining && t.Disk.State == DiskEmpty && t.Cluster.Known == Yes && t.Cluster.Upgrade.Known == Yes
-	return waits && t.HasNoRoom(t.Existing) && t.ownMember() == nil
+	hasNoRoom := t.Cluster.Upgrade.Known == Yes && t.HasNoRoom(t.Existing)
+	return t.State == Joining && t.waitsToBeAdded() && hasNoRoom
+}
+
+// waitsToBeAdded reports whether this instance has no data, and a cluster with a quorum does not list it.
+func (t *turn) waitsToBeAdded() bool {
+	return t.Disk.State == DiskEmpty && t.Cluster.Known == Yes && t.ownMember() == nil
 }
 
 // keepsOwnVoters reports whether the instances of all voters of the group stay in it.
@@ -70,9 +79,8 @@ func (t *turn) unreachableExternal() string {
 }
 
 // mayHaveExternal reports whether external members may exist, also without a current member list.
-// The record beside the data names no voters while one of them is external.
 func (t *turn) mayHaveExternal() bool {
-	return slices.ContainsFunc(t.Cluster.Listed(), isExternal) || t.joinsExisting() && t.Disk.Voters == ""
+	return slices.ContainsFunc(t.Cluster.Listed(), isExternal) || t.hasUnrecordedJoin()
 }
 
 // isOtherCluster reports whether a server at an address of --join is not in the cluster of the
@@ -96,8 +104,7 @@ func (t *turn) existingMissing() string {
 // isLastOwnVoter reports whether every instance is known to go that could take this one's place in DNS.
 func (t *turn) isLastOwnVoter() bool {
 	return !slices.ContainsFunc(t.Cluster.Members, func(m Member) bool {
-		in, _ := t.Group.Instance(m.Key())
-		return m.Ours() && !m.Learner && m.Name != t.Self.ID && !in.Leaving && t.Group.Terminated(m.Key()) != Yes
+		return m.Ours() && !m.Learner && t.mayStay(m.Key())
 	})
 }
 
@@ -107,14 +114,15 @@ func (t *turn) hasLostJoinedGroup() bool {
 	joined := slices.DeleteFunc(t.Claim.Record.voters(), func(v Voter) bool { return !IsInstanceID(v.Instance) })
 	mayRun := func(v Voter) bool { return v.Instance != t.Self.ID && t.Group.Terminated(v.Instance) != Yes }
 	mayListen := func(p Peer) bool { return slices.Contains(t.Existing, p.InstanceID) && p.Answers != No }
-	return len(joined) > 0 && !slices.ContainsFunc(joined, mayRun) && t.Polled.After(t.entered) && !slices.ContainsFunc(t.Peers, mayListen)
+	areOldDown := t.Polled.After(t.entered) && !slices.ContainsFunc(t.Peers, mayListen)
+	return len(joined) > 0 && !slices.ContainsFunc(joined, mayRun) && areOldDown
 }
 
 // firstOwnVoter returns the healthy voter with the lowest ID whose instance stays in the group; nil
 // if there is none.
 func (t *turn) firstOwnVoter() *Member {
 	for i := range t.Cluster.Members {
-		if m := &t.Cluster.Members[i]; m.Ours() && !m.Learner && m.Health == Yes && t.staysInGroup(m) {
+		if m := &t.Cluster.Members[i]; m.Ours() && m.canLead() && t.staysInGroup(m) {
 			return m
 		}
 	}

@@ -50,7 +50,8 @@ func (t *turn) quorumBesidesSelf() bool {
 func (t *turn) hasQuorumCountingSelf() bool {
 	voters := votersIn(t.Cluster.Members)
 	named := slices.ContainsFunc(voters, func(v Voter) bool { return v.Instance == t.Self.ID })
-	if mine := t.ownMember(); !named && (mine == nil || !mine.Learner) && !t.isClaimedWithoutSelf() {
+	mine := t.ownMember()
+	if isLearner := mine != nil && mine.Learner; !named && !isLearner && !t.isClaimedWithoutSelf() {
 		voters = slices.Insert(voters, 0, Voter{Instance: t.Self.ID})
 	}
 	return voters.IsQuorum(t.Cluster.isHealthy)
@@ -60,7 +61,10 @@ func (t *turn) hasQuorumCountingSelf() bool {
 // terminated. The list of voters can be outdated, so the answer is no while the local server may have a leader.
 func (t *turn) quorumTerminated() bool {
 	voters := votersIn(t.Cluster.Remaining)
-	return len(voters) > 0 && !t.Group.mayReachQuorum(voters) && !t.mayHaveLeader() && !t.hasSuccessors()
+	if len(voters) == 0 || t.Group.mayReachQuorum(voters) {
+		return false
+	}
+	return !t.mayHaveLeader() && !t.hasSuccessors()
 }
 
 // mayHaveLeader reports whether the local server has a leader, or is silent while it, its record and the claim

@@ -52,8 +52,9 @@ func (o *Observation) HasFormed() bool {
 // restored cluster and no approval is pending. It is empty if there is none.
 func (o *Observation) Restorer() string {
 	r := &o.Claim.Record
-	joined := o.Disk.Joined && !r.replaces(o.Disk.Cluster)
-	if len(r.Members) == 0 || !r.Restore.Review && (!r.restores() || joined) || o.Group.Terminated(r.Members[0].ID) == Yes {
+	hasJoined := o.Disk.Joined && !r.replaces(o.Disk.Cluster)
+	isUnderWay := r.Restore.Review || r.restores() && !hasJoined
+	if !isUnderWay || len(r.Members) == 0 || o.Group.Terminated(r.Members[0].ID) == Yes {
 		return ""
 	}
 	return r.Members[0].ID

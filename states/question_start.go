@@ -83,14 +83,6 @@ func (t *turn) lacksVersion() bool { return !cmp.Or(t.Disk.Minor, t.shownVersion
 // isInstalled reports whether the server of a minor is installed.
 func (t *turn) isInstalled(minor MinorVersion) bool { return slices.Contains(t.Servers, minor) }
 
-// startDue reports whether a server may be started now. An instance that does not know whether the
-// data is its own never starts one, and neither does one whose data is being restored.
-func (t *turn) startDue() bool {
-	p := &t.Process
-	return t.Self.ID != "" && t.origin() == continues && t.Archive.Restoring == "" &&
-		p.Running == No && !p.Stopping && !t.Now.Before(p.Exited.Add(restartDelay(t.Self.ID, p.Exits)))
-}
-
 // The delay between restarts of a server that keeps exiting. The first restart is immediate. Later
 // delays double up to maxDelay.
 const (
@@ -126,6 +118,6 @@ func (t *turn) notInstalled(minor MinorVersion) string {
 // mayHaveVoted reports whether the last start got so far that the server may have voted or
 // acknowledged entries.
 func (t *turn) mayHaveVoted() bool {
-	r := t.Process.Reason
-	return r != ExitStale && r != ExitUnstarted && r != ExitRefused && r != ExitNewer && r != ExitBootstrapped
+	early := []ExitReason{ExitStale, ExitUnstarted, ExitRefused, ExitNewer, ExitBootstrapped}
+	return !slices.Contains(early, t.Process.Reason)
 }

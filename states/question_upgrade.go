@@ -92,7 +92,8 @@ func (o *Observation) patchOf(minor MinorVersion) Version {
 func (o *Observation) Changing() bool {
 	minor, running := o.Process.Minor, o.Cluster.Local.Version
 	installed := o.patchOf(minor)
-	return minor.Known() && (o.Wanted != minor || installed.Known() && running.MinorOf() == minor && running != installed)
+	runsOtherPatch := installed.Known() && running.MinorOf() == minor && running != installed
+	return minor.Known() && (o.Wanted != minor || runsOtherPatch)
 }
 
 // nextMinor returns the next minor that a member is to run: one up, or back again while the cluster still permits it.
@@ -169,11 +170,9 @@ func (t *turn) downgradeBlocked() string {
 
 // isPlain reports whether a text from the member list means only itself to a shell. A member can publish any text, and
 // operators paste what a report offers.
-func isPlain(text string) bool {
-	return !strings.ContainsFunc(text, func(r rune) bool {
-		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune(":/.-_[]", r))
-	})
-}
+func isPlain(text string) bool { return strings.Trim(text, alphanumeric+":/.-_[]") == "" }
+
+const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
 // UpgradeBlocked returns why the member of a lock must not be stopped for its upgrade now; empty if it may. Without
 // that member the healthy ones must be a quorum. The cluster must have its desired size, because a cluster that has
@@ -183,7 +182,7 @@ func (c *Cluster) UpgradeBlocked(lock *UpgradeLock, desired int) string {
 	for i := range c.Members {
 		m := &c.Members[i]
 		switch {
-		case m.Learner || !m.Started():
+		case !m.isVoter():
 			return fmt.Sprintf("waiting for member %s to be a voter", m.Key())
 		case m.Alarm != "":
 			return fmt.Sprintf("member %s has raised an alarm: %s", m.Key(), m.Alarm)
@@ -252,7 +251,7 @@ func (t *turn) upgradeBlocked(lock *UpgradeLock) string {
 	switch {
 	case t.Ending.Announced == Yes: // Auto Scaling may be unable to confirm it
 		return "waiting: the instance metadata announces a termination"
-	case t.Group.Known != Yes || t.Now.Sub(t.Group.At) > staleGroup:
+	case !t.hasCurrentGroup():
 		return "waiting for current data of the auto-scaling group"
 	case t.Cluster.Known != Yes || t.Cluster.Asked.Before(t.entered) || t.Cluster.Asked.Before(t.Cluster.At):
 		return "checking the other members"

@@ -48,7 +48,7 @@ func (t *turn) clearCorrupt(v *verdict) {
 // the alarm, so it cannot leave the repair to the next leader.
 func (t *turn) awaitsSuccessor() bool {
 	n, _ := t.Cluster.Voters()
-	return n == 1 && t.Ending.Terminating == Yes && t.Ending.Shutdown != Yes && !t.endsWithGroup()
+	return n == 1 && t.Ending.awaitsTermination() && !t.endsWithGroup()
 }
 
 // settleDispute raises the alarm if the archive writer has found that members differ. etcd itself

@@ -8,10 +8,6 @@ import (
 	"time"
 )
 
-// claimFence is how long a member that is not running waits for the claim to be read. Then it
-// starts without.
-const claimFence = 3 * time.Second
-
 // claimTimeout is how long an instance without data waits for the claim to be read before it joins a
 // running cluster: the claim may list this instance, or name another cluster than the server that
 // answers. But members must also be replaced in an outage of Route53 or S3.
@@ -23,21 +19,15 @@ func (t *turn) discover() verdict {
 	needs := Needs{Group: pace, Zone: pace, Peers: fast}
 	wait := func(why string) verdict { return verdict{why: why, needs: needs} }
 
-	// A restart depends only on local facts: an instance with data runs it, whatever AWS and the peers answer. Before the
-	// first start it reads the claim, if that is possible soon: the cluster of the data may have been replaced.
-	switch {
+	switch early, earlyNeeds := t.firstStartWaits(needs); {
 	case t.Process.Running == Unknown || t.Disk.State == DiskUnknown:
 		return wait(cmp.Or(t.Disk.Error, "checking the etcd process and the data directory"))
 	case t.origin() != continues:
 		return t.discoverStray(t.origin())
 	case t.Process.Running == Yes:
 		return move(FoundData, "adopting the running etcd")
-	case t.Disk.State == DiskMember && t.claimIsUnread() && t.Now.Sub(t.entered) < claimFence:
-		return wait("found the data of a member: reading the bootstrap claim before it starts")
-	case t.Disk.State == DiskMember && t.lacksVersion() && t.Now.Sub(t.entered) < claimFence:
-		return wait("found data without a version: asking the peers")
-	case t.looksRestored() && t.Now.Sub(t.entered) < slow:
-		return verdict{why: "found restored data without a record: checking whether its cluster still has a quorum", needs: joinNeeds()}
+	case early != "":
+		return verdict{why: early, needs: earlyNeeds}
 	case t.Disk.State == DiskMember:
 		return move(FoundData, "found the data of a member: restarting it")
 	case t.Disk.State == DiskBroken && t.Disk.Joined:

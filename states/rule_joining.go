@@ -3,6 +3,7 @@ package states
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -43,7 +44,7 @@ func (t *turn) joinWithoutData(p *Peer) verdict {
 	v := verdict{needs: joinNeeds()}
 	t.reportOtherGroup(&v)
 	mine := t.ownMember()
-	added := mine != nil && mine.ID == t.Join.Added && !mine.Started() && !t.addedMemberRan()
+	added := mine != nil && t.isFreshlyAdded(mine.ID) && !mine.Started()
 	minor, unfit := t.joinMinor(p, added)
 	switch {
 	case t.isAwaitedBy(p):
@@ -71,7 +72,8 @@ func (t *turn) joinWithoutData(p *Peer) verdict {
 		t.addSelf(&v, minor)
 	}
 	// The wait can last for hours, and each round sends requests to every member of a cluster that may be in trouble.
-	if waits := len(v.commands) == 0 && !added && t.Join.Owner != t.Self.ID; waits && t.Now.Sub(t.entered) >= reportAfter {
+	waits := len(v.commands) == 0 && !added && t.Join.Owner != t.Self.ID
+	if waits && t.Now.Sub(t.entered) >= reportAfter {
 		v.needs.Peers, v.needs.Cluster = max(v.needs.Peers, medium), max(v.needs.Cluster, medium)
 	}
 	return v
@@ -95,11 +97,13 @@ func (t *turn) startEmpty(v *verdict, minor MinorVersion) {
 // That voter is started even if the response was lost, or a server has run for it: it cannot be removed, and the other
 // voter has every committed entry. In a larger cluster it must be the one that this daemon has added.
 func (t *turn) isAwaitedBy(p *Peer) bool {
-	if !t.unstartedIn(p) || t.Cluster.Known == Unknown || t.Cluster.Known == Yes && t.Cluster.hasQuorum() {
+	lacksQuorum := t.Cluster.Known == No || t.Cluster.Known == Yes && !t.Cluster.hasQuorum()
+	if !lacksQuorum || !t.unstartedIn(p) {
 		return false
 	}
 	voters := votersIn(p.Members)
-	return len(voters) == 2 || t.Cluster.Known == No && voters.Has(t.Join.Added) && !t.addedMemberRan()
+	isAdded := slices.ContainsFunc(voters, func(v Voter) bool { return t.isFreshlyAdded(v.ID) })
+	return len(voters) == 2 || t.Cluster.Known == No && isAdded
 }
 
 // startAwaited starts that voter, from the member list of the peer.
@@ -127,10 +131,12 @@ func (t *turn) reportOtherGroup(v *verdict) {
 	}
 }
 
-// addedMemberRan reports whether a server has run for the member that was added. The disk is empty, so its votes are
-// lost. An awaited voter starts in the turn that learns of its addition, so both times can be equal.
-func (t *turn) addedMemberRan() bool {
-	return !t.Process.Started.Before(t.Join.AddedAt) && t.mayHaveVoted()
+// isFreshlyAdded reports whether this daemon has added a member, and no server has run for it. The
+// disk is empty, so its votes would be lost. An awaited voter starts in the turn that learns of its
+// addition, so both times can be equal.
+func (t *turn) isFreshlyAdded(member uint64) bool {
+	hasRun := !t.Process.Started.Before(t.Join.AddedAt) && t.mayHaveVoted()
+	return member == t.Join.Added && !hasRun
 }
 
 // removeOwnEntry removes an earlier member of this instance whose data is lost. If a server started under the old ID
@@ -224,7 +230,8 @@ func (t *turn) addBlocked() string {
 		if m.Ours() && t.Group.Terminated(m.Key()) == Yes {
 			return fmt.Sprintf("waiting for the leader to remove %s: instance terminated", m.Key())
 		}
-		if m.Health == No && !m.Ours() && t.Cluster.Migration.IsOpen() && len(t.Existing) == 0 {
+		lacksJoin := t.Cluster.Migration.IsOpen() && len(t.Existing) == 0
+		if m.Health == No && !m.Ours() && lacksJoin {
 			return fmt.Sprintf("waiting for %s to be healthy: set --join again, because the migration is not finished", m.Key())
 		}
 		if m.Health == No {
@@ -278,7 +285,7 @@ func (t *turn) joinRunning() verdict {
 	case t.missedPublishAck():
 		v.why = "etcd has the data but does not serve: restarting it"
 		v.commands = append(v.commands, StopEtcd{Why: "it missed its publish acknowledgement, which was in the snapshot"})
-	case t.wasDropped() && t.missesRemoval() && (t.isContinued() || t.isOutvoted()): // it may be a voter already
+	case t.wasDropped() && t.missesRemoval() && t.isRemovalConfirmed(): // it may be a voter already
 		return t.stopRemoved()
 	case t.votesInLostCluster():
 		return move(Serving, "the member became a voter before the quorum was lost")
@@ -326,7 +333,8 @@ func (t *turn) missedPublishAck() bool {
 	me := t.ownMember()
 	since := t.Local().Restored
 	learner := me != nil && me.Learner && !t.Disk.Joined // the member list can be older than the promotion
-	return learner && !since.IsZero() && since.Sub(t.Process.Started) <= quickRestore && t.Now.Sub(since) >= publishAckTimeout
+	wasQuick := !since.IsZero() && since.Sub(t.Process.Started) <= quickRestore
+	return learner && wasQuick && t.Now.Sub(since) >= publishAckTimeout
 }
 
 // joinStopped handles data whose server ended before its member became a voter.
@@ -367,6 +375,4 @@ func (t *turn) keepJoinLock() []Command {
 }
 
 // wasDropped reports whether the member that was added for this instance was removed again.
-func (t *turn) wasDropped() bool {
-	return t.Disk.Member != 0 && t.Cluster.At.After(t.Join.AddedAt) && t.removed() == Yes
-}
+func (t *turn) wasDropped() bool { return t.isDroppedSince(t.Join.AddedAt) }

@@ -53,7 +53,7 @@ func (t *turn) clearNoSpace(v *verdict) {
 		// no client wrote). To disarm the alarm is a write. If a database is still full, its next client raises it again.
 		v.commands = append(v.commands, Disarm{Alarm: noSpace})
 	case leads && (t.Cluster.Asked.Before(t.entered) || t.followersWork()):
-	case slices.ContainsFunc(v.commands, func(c Command) bool { _, moves := c.(MoveLeader); return moves }): // because of a warning
+	case hasCommand[MoveLeader](v.commands): // because of a warning
 	case d.spent() && (d.used() < quotaShort || d.InUse == 0):
 		if next := t.successor(local.MemberID); leads && next != nil && t.Process.Minor.MovesLeader() {
 			v.commands = append(v.commands, MoveLeader{To: next.ID})
@@ -69,7 +69,7 @@ func (t *turn) clearNoSpace(v *verdict) {
 func (t *turn) followersWork() bool {
 	return slices.ContainsFunc(t.Cluster.Members, func(m Member) bool {
 		switch {
-		case m.ID == t.Local().MemberID || m.Learner || !m.Started():
+		case m.ID == t.Local().MemberID || !m.isVoter():
 			return false
 		case m.Health == Yes:
 			return m.Database.spent()

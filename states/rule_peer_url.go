@@ -7,15 +7,16 @@ package states
 // members a cluster of three would have no quorum, so the upgrade lock is held until the list is
 // right.
 func (t *turn) updatePeerURL(v *verdict) {
-	me, listed := t.Cluster.Member(t.Local().MemberID)
-	if !listed || t.Cluster.Known != Yes || t.Process.Running != Yes || t.Process.Stopping || t.Cluster.At.Before(t.Process.Started) {
+	me, listed := t.Cluster.localMember()
+	if !listed || !t.Process.isUp() || t.Cluster.At.Before(t.Process.Started) {
 		return
 	}
 	plain := !t.PeerTLS
 	if t.Authority {
 		plain = t.Disk.Encryption.PlainPeers()
 	}
-	if t.isListedElsewhere() || me.Address == t.Self.Address && t.Authority && plain != me.Encryption.PlainPeers() {
+	hasOtherScheme := t.Authority && me.Address == t.Self.Address && plain != me.Encryption.PlainPeers()
+	if hasOtherScheme || t.isListedElsewhere() {
 		v.commands = append(v.commands, UpdateMember{ID: me.ID, Address: t.Self.Address, Plain: plain})
 	}
 }

@@ -78,8 +78,9 @@ func (t *turn) reportQuorumLoss(v *verdict) {
 func (t *turn) describeQuorumLoss() (string, Remedy) {
 	who, remedy := "this instance has a copy of the data", Remedy{Recover, t.Self.ID}
 	// The record can be lost. But a member that is starting on restored data must not ask for another recovery.
-	restoring := t.Claim.Record.State == ClaimPending && t.Claim.Record.Restore.Cluster != 0
-	votes := t.Disk.Joined || !restoring && !t.claimFailed() && votersIn(t.Cluster.Remaining).Has(t.Disk.Member)
+	restoring := t.Claim.Record.restores()
+	isListed := !restoring && !t.claimFailed() && votersIn(t.Cluster.Remaining).Has(t.Disk.Member)
+	votes := t.Disk.Joined || isListed
 	isOutdated := t.State == Discovering && t.Now.Sub(t.Cluster.At) > reportAfter // it last asked the members while it was joining
 	switch newest := PlanRecovery(t.remnants(), "").On; {
 	case restoring && t.Claim.Record.Restore.Review && !t.inPendingClaim() && len(t.runningClusters()) > 0:

@@ -22,7 +22,7 @@ func (t *turn) run() verdict {
 	switch {
 	case local.Protected:
 		v.why = "etcd requires a user: authentication is enabled"
-	case untold && (t.isContinued() || t.isOutvoted()):
+	case untold && t.isRemovalConfirmed():
 		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast

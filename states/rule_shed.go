@@ -41,7 +41,7 @@ func (t *turn) shedClients(v *verdict) {
 // the others are silent, that is assumed: no time proves that new clients avoid this member.
 func (t *turn) strandsClients() bool {
 	s, p := &t.Service, &t.Process
-	if s.Stuck.IsZero() || p.Running != Yes || p.Stopping {
+	if s.Stuck.IsZero() || !p.isUp() {
 		return false
 	}
 	// A voter can lose its leader before the daemon has recorded it.

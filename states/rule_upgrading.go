@@ -125,14 +125,17 @@ func (t *turn) haltWrongPatch(v verdict) verdict {
 // upgrade must be checked first.
 func (t *turn) startNewServer() verdict {
 	lock, p := &t.Cluster.Upgrade.Lock, &t.Process
-	if t.Disk.State != DiskMember || p.Reason == ExitRemoved || p.Reason == ExitCorrupt && (p.Minor != lock.To || lock.purpose() != "") || lock.Change() == Defragmentation {
+	mayRejectData := p.Minor == lock.To && lock.purpose() == "" // the new minor can take intact data for corrupt
+	hasOtherProblem := t.Disk.State != DiskMember || p.Reason == ExitRemoved || p.Reason == ExitCorrupt && !mayRejectData
+	if hasOtherProblem || lock.Change() == Defragmentation {
 		return t.runStopped() // such problems are fixed first, and the lock is released after that
 	}
 	start := t.restartCommand() // it returns the new server if the data rejects the old one: the cluster version changed while the new one was running
+	ranNew := p.Minor == lock.To && (lock.Encryption == AsConfigured || start.Encryption == lock.Encryption)
 	switch {
 	case p.Reason == ExitStopped:
 		start.Minor, start.Encryption, start.Trust = lock.To, cmp.Or(lock.Encryption, start.Encryption), lock.Trust
-	case p.Minor == lock.To && p.Exits >= failedStarts && (lock.Encryption == AsConfigured || start.Encryption == lock.Encryption):
+	case ranNew && p.Exits >= failedStarts:
 		return t.rollBackUpgrade(start)
 	}
 	v := verdict{needs: upgradeNeeds(), why: fmt.Sprintf("holding the upgrade lock: starting etcd %s on the existing data", start.Minor)}
