@@ -14,7 +14,7 @@ type memory struct {
 
 	unjoinable   streak // a launching hook holds an instance that cannot become a voter
 	groupEnding  streak // a terminating hook holds an instance whose cluster ends with the group
-	quorumEnded  streak // automatic recovery applies, and the quorum cannot return
+	quorumEnded  streak // the quorum cannot return
 	clientsStuck streak // the clients of this member may be better off elsewhere
 
 	departure  departure

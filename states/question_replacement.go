@@ -118,7 +118,8 @@ func (t *turn) afterQuorumLoss() (string, bool) {
 		wait = max(wait, totalLossWait)
 	}
 	if !t.quorumEnded.hasLasted(t.Now, wait) {
-		return fmt.Sprintf("waiting %s before this instance replaces the cluster", wait), false
+		left := wait - t.Now.Sub(t.quorumEnded.since).Truncate(time.Minute) // each new reason is logged
+		return fmt.Sprintf("waiting up to %s before this instance replaces the cluster", left), false
 	}
 	return "", true
 }

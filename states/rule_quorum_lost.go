@@ -11,8 +11,9 @@ func (t *turn) recoverCluster(v *verdict) {
 	if applies {
 		atMost(&v.needs.Group, slow)
 	}
-	t.quorumEnded.advance(t.Now, applies && t.quorumTerminated())
-	if t.quorumEnded.since.IsZero() {
+	// The time also runs while a leaving member reads its hook.
+	t.quorumEnded.advance(t.Now, t.RecoverAfter > 0 && t.Cluster.Known == No && t.quorumTerminated())
+	if !applies || t.quorumEnded.since.IsZero() {
 		return
 	}
 	atMost(&v.needs.Peers, medium)

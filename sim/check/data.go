@@ -67,7 +67,9 @@ func (c *Checker) wasUnreported(n *world.Node) bool {
 func (c *Checker) failsInMinority(n *world.Node, cluster *etcdfake.Cluster) bool {
 	in, _ := c.world.Cloud.Instance(n.ID)
 	voters, _, holders := cluster.Voters()
-	return (n.Hung || n.Etcd.Hangs() || n.Daemon.Paused || !n.Etcd.Running()) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
+	isCutOff := !slices.ContainsFunc(c.world.Running(), func(other *world.Node) bool { return other != n && other.Etcd.Reaches(n.Etcd) })
+	isDown := n.Hung || n.Etcd.Hangs() || !n.Etcd.Running()
+	return (isDown || isCutOff || n.Daemon.Paused) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
 }
 
 // wasDroppedByForce reports whether a cluster has no quorum left, and its last forced history lacks an instance.

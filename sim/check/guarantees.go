@@ -10,6 +10,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
+	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -75,9 +76,15 @@ func (c *Checker) lookAtGuarantees() {
 	}
 	for ; p.seen < len(w.History.Failures); p.seen++ {
 		f := &w.History.Failures[p.seen]
-		if p.open.add(f, w.Now); f.Kind == "zone isolated" && c.isolatesMostVoters() {
+		switch p.open.add(f, w.Now); {
+		case f.Kind == "zone isolated" && c.takesMostVoters(w.Network.IsIsolated):
 			p.open.exception, p.open.s3ReturnsAt = sharedZone, max(p.open.s3ReturnsAt, p.open.endsAt)
+		case f.Kind == "zone lost" && c.takesMostVoters(func(n *world.Node) bool { return n.Terminated }):
+			p.open.exception, p.open.Loss = sharedZone, max(p.open.Loss, guarantee.Lag)
 		}
+	}
+	if p.open.mayLackS3(w.Now) && !w.Served().HasQuorum() { // only a leader archives the backlog
+		p.open.s3ReturnsAt = max(p.open.s3ReturnsAt, w.Now)
 	}
 	if p.client.waitingSince == 0 {
 		p.writable += w.Now - p.lookedAt
@@ -94,12 +101,12 @@ func (c *Checker) lookAtGuarantees() {
 	}
 }
 
-// isolatesMostVoters reports whether the voters outside the isolated availability zone are no quorum.
-func (c *Checker) isolatesMostVoters() bool {
+// takesMostVoters reports whether the voters that a failure spares are no quorum.
+func (c *Checker) takesMostVoters(isTaken func(*world.Node) bool) bool {
 	var votes states.Votes
 	for _, m := range c.world.Served().Members() {
 		if n := c.world.Node(m.Key()); !m.Learner {
-			if votes.All++; n == nil || !c.world.Network.IsIsolated(n) {
+			if votes.All++; n == nil || !isTaken(n) {
 				votes.There++
 			}
 		}
