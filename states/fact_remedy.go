@@ -1,7 +1,6 @@
 package states
 
 import (
-	"cmp"
 	"strings"
 )
 
@@ -42,28 +41,32 @@ const (
 var instructions = map[Action]string{
 	Wait:          "Wait: the daemons repair this.",
 	Correct:       "Correct the setting, permission or file that the report names.",
-	Investigate:   "Read the log of the instance that the report names.",
+	Investigate:   "Read the log: `etcd-appliance logs INSTANCE`.",
 	FreeSpace:     "Free space, or raise the limit.",
 	StartMembers:  "Start the other members, and do not terminate an instance.",
-	CheckOthers:   "Run `etcd-appliance status` on the other instances. Only if no member serves, run `etcd-appliance recover`.",
+	CheckOthers:   "Check the other instances with `etcd-appliance status`. Only if no member serves, run `etcd-appliance recover`.",
 	Recover:       "Start the other members if you can. Otherwise run `etcd-appliance recover` on INSTANCE.",
 	RestoreLatest: "If no member's data can be repaired, run `etcd-appliance restore --cluster` on INSTANCE.",
-	RestoreBackup: "Run `etcd-appliance restore --cluster FILE` on INSTANCE. Without a backup, start an empty cluster.",
+	RestoreBackup: "Run `etcd-appliance snapshot restore FILE` on INSTANCE. Without a backup, start an empty cluster.",
 	Approve:       "Inspect the restored data, and approve it with `etcd-appliance restore --cluster` on INSTANCE.",
 	Adopt:         "Start the other members if you can. To continue with this data instead, delete `appliance.json` beside it on INSTANCE, and restart the daemon.",
-	Revive:        "Run `systemctl restart etcd-appliance` on INSTANCE, or reboot it. Terminate it only if neither helps.",
-	Terminate:     "If you cannot repair INSTANCE, terminate it.",
-	Replace:       "While the other members are healthy, terminate the instance through its group.",
+	Revive:        "Reboot INSTANCE, or restart its service. Only if neither helps, run `etcd-appliance replace INSTANCE`.",
+	Terminate:     "If you cannot repair INSTANCE, run `etcd-appliance replace INSTANCE`.",
+	Replace:       "Run `etcd-appliance replace INSTANCE`.",
 	Return:        "Return INSTANCE to its group, or terminate it while the other members are healthy.",
 	SaveData:      "Stop the termination if you can. Otherwise copy the instance's data directory to another machine.",
-	ReviewKept:    "Run `etcd-appliance kept diff`, and then `etcd-appliance kept delete`.",
+	ReviewKept:    "Run `etcd-appliance kept list`, compare each entry with `kept diff`, and then `kept delete` it.",
 	ReviewOld:     "Copy the writes that you need from the old machines, and then run `etcd-appliance migrate finish`.",
 	Unlock:        "If the owner of the lock cannot continue, run `etcd-appliance unlock`.",
 }
 
-// String returns the instruction. Commands are in backquotes.
+// String returns the instruction. Commands are in backquotes. Without an instance, logs shows all of them.
 func (r Remedy) String() string {
-	return strings.ReplaceAll(instructions[r.Action], "INSTANCE", cmp.Or(r.Instance, "an instance"))
+	text := instructions[r.Action]
+	if r.Instance == "" {
+		return strings.NewReplacer("logs INSTANCE", "logs", " INSTANCE`", " INSTANCE`", "INSTANCE", "an instance").Replace(text)
+	}
+	return strings.ReplaceAll(text, "INSTANCE", r.Instance)
 }
 
 // actions lists the remedies that each report can have. The first is the usual one.

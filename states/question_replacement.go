@@ -1,8 +1,8 @@
 package states
 
 import (
-	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -119,9 +119,21 @@ func (t *turn) afterQuorumLoss() (string, bool) {
 	}
 	if !t.quorumEnded.hasLasted(t.Now, wait) {
 		left := wait - t.Now.Sub(t.quorumEnded.since).Truncate(time.Minute) // each new reason is logged
-		return fmt.Sprintf("waiting up to %s before this instance replaces the cluster", left), false
+		return countdownBegins + left.String() + countdownEnds, false
 	}
 	return "", true
+}
+
+const countdownBegins, countdownEnds = "waiting up to ", " before this instance replaces the cluster"
+
+// RecoversWithin returns the time in a daemon's reason if that announces an automatic recovery, and
+// otherwise an empty string.
+func RecoversWithin(why string) string {
+	_, rest, _ := strings.Cut(why, countdownBegins)
+	if left, _, found := strings.Cut(rest, countdownEnds); found {
+		return left
+	}
+	return ""
 }
 
 // recoveryBlocked returns why this instance must not replace the cluster; empty if it may.

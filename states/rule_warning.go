@@ -4,6 +4,6 @@ package states
 // for the next instance.
 func (t *turn) reportWarning(v *verdict) {
 	if t.Ending.Warned != "" {
-		v.report(InstanceWarned, "AWS has announced maintenance or interruption of this instance: "+t.Ending.Warned)
+		v.advise(InstanceWarned, "AWS has announced maintenance or interruption of this instance: "+t.Ending.Warned, Remedy{Replace, t.Self.ID})
 	}
 }

@@ -66,7 +66,7 @@ sso_role_name = admin
 	return server, assumed
 }
 
-// expectRun starts a process, because a command with --stack leaves its stack in global variables.
+// expectRun starts a process, because --profile and --region change its environment.
 func expectRun(t *testing.T, input string, code int, pattern string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), rigtest.Daemon(t), args...)
@@ -111,17 +111,6 @@ func TestAccount_ExplainsWhatIsWrong(t *testing.T) {
 			server.Start()
 			expectRun(t, "", c.code, c.want, strings.Fields(line)...)
 		})
-	}
-}
-
-func TestAccount_IsRepeatedInHints(t *testing.T) {
-	root := newRootCommand()
-	if err := root.ParseFlags([]string{"--profile", "my prod", "--region", "eu-west-1"}); err != nil {
-		t.Fatal(err)
-	}
-	const want = "run etcd-appliance --profile 'my prod' --region eu-west-1 delete --stack prod; etcd-appliance is a program"
-	if got := withAccount(root, "run etcd-appliance delete --stack prod; etcd-appliance is a program"); got != want {
-		t.Error(got)
 	}
 }
 

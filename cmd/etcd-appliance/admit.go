@@ -1,68 +1,173 @@
 package main
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
-	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
+
+// admitFlags are the flags of admit.
+type admitFlags struct {
+	access.Application
+	members operator.Flags
+}
 
 // newAdmitCommand gives an application everything that it needs to connect.
 func newAdmitCommand() *cobra.Command {
-	var o operator.Flags
-	var a access.Application
-	cmd := &cobra.Command{
+	var f admitFlags
+	cmd := command.New(&cobra.Command{
 		Use:   "admit NAME --prefix PREFIX",
 		Short: "give an application a user, a key prefix and a certificate",
-		Long: `Create the etcd user and role NAME, grant them the prefixes, and print the client's settings.
-The command writes a certificate to --dir, or with --role lets that IAM role request its own.
+		Long: `Create the etcd user and role NAME, grant them the prefixes, and print the client's
+settings. The command writes a certificate to --dir, or with --role lets that IAM
+role request its own.
+
+No prefix is enforced until authentication is enabled. --enforce enables it, after
+it has shown which clients that would lock out.
 
 It is safe to repeat. It adds what is missing, and keeps the prefixes of earlier runs.`,
-		Example: "  etcd-appliance admit app --prefix /app/ --stack releaseetcd\n" +
-			"  etcd-appliance admit app --prefix /app/ --role arn:aws:iam::123456789012:role/app --stack releaseetcd",
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			a.User = args[0]
-			if err := a.Check(); err != nil {
+		Example: "  etcd-appliance admit app --prefix /app/ --enforce --stack prod\n" +
+			"  etcd-appliance admit app --prefix /app/ --role arn:aws:iam::123456789012:role/app --stack prod",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
 				return err
 			}
-			c, err := o.Config(cmd.Flags())
-			if err != nil {
-				return cli.UsageError(err)
-			}
-			if notHere := notHereIn(cmd.Context()); notHere != nil {
-				return a.AdmitThrough(cmd.Context(), &c, cmd.OutOrStdout(), func(out io.Writer, flags ...string) error {
-					return relayed(cmd, args, notHere, out, flags...)
-				})
-			}
-			tls, members, err := o.Connect(cmd.Context(), cmd.Flags())
-			if err != nil {
-				return err
-			}
-			etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)})
-			defer etcd.Close()
-			return a.Admit(cmd.Context(), &c, etcd, members, cmd.OutOrStdout())
+			f.User = args[0]
+			return nil
 		},
-	}
+	}, command.Is{
+		Runs: command.InNetwork, As: command.Instance, Changes: command.Immediately, Prints: command.Script, HasPublicArgs: true, Send: f.send,
+		When: func(_ *command.Call, is *command.Is) {
+			if f.Enforce {
+				is.Changes = command.AfterPrompt
+			}
+		},
+	}, f.run)
 	flags := cmd.Flags()
-	flags.SortFlags = false
-	flags.StringArrayVar(&a.Prefixes, "prefix", nil, "`prefix` of the application's keys; repeatable")
-	flags.BoolVar(&a.ReadOnly, "read-only", false, "grant no writes")
-	config.AddSetting(flags, "role", &a.Role, "", config.Optional(issuer.ParseRole)).Usage = "`ARN` of the application's IAM role, which then requests its own certificates"
-	flags.StringVar(&a.Dir, "dir", ".", "output directory")
-	flags.IntVar(&a.Days, "days", 90, "validity period in days")
-	flags.BytesBase64Var(&a.PublicKey, "public-key", nil, "print a certificate for this key, and write no files")
+	flags.StringArrayVar(&f.Prefixes, "prefix", nil, "`prefix` of the application's keys; repeatable")
+	flags.BoolVar(&f.Enforce, "enforce", false, "enable authentication, unless it is enabled")
+	flags.BoolVar(&f.ReadOnly, "read-only", false, "grant no writes")
+	config.AddSetting(flags, "role", &f.Role, "", config.Optional(access.ParseRole)).Usage = "`ARN` of the application's IAM role, which then requests its own certificates"
+	flags.StringVar(&f.Dir, "dir", ".", "output `directory`")
+	flags.IntVar(&f.Days, "days", 90, "validity period in days")
+	flags.BytesBase64Var(&f.PublicKey, "public-key", nil, "print a certificate for this key, and write no files")
 	_ = flags.MarkHidden("public-key") // for a command that another machine has sent
-	o.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
+	command.AddQueryFlag(flags)
+	cli.StaysHere.Set(flags, "dir")
+	cli.Public.Set(flags, "role")
+	f.members.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
 	_ = cmd.MarkFlagRequired("prefix") // the flag exists
 	cmd.MarkFlagsMutuallyExclusive("role", "dir")
 	cmd.MarkFlagsMutuallyExclusive("role", "days")
 	return cmd
+}
+
+func (f *admitFlags) run(ctx context.Context, c *command.Call) error {
+	if c.Query != "" {
+		return relay.Respond(ctx, c.Out, c.Query, f.grants(c))
+	}
+	if _, err := f.confirm(ctx, c, nil); err != nil {
+		return err
+	}
+	etcd, err := f.members.Connect(ctx, c.Target)
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	return f.Admit(ctx, etcd.Config, etcd.Etcd, etcd.Endpoints, c.Out)
+}
+
+// send prompts on this machine, and keeps the private key here.
+func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
+	observer, err := c.Observe(ctx)
+	if err != nil {
+		return err
+	}
+	observer.Args = c.Line()
+	settings, err := f.confirm(ctx, c, observer)
+	if err != nil {
+		return err
+	}
+	if f.Enforce {
+		_ = c.Command.Flags().Set("yes", "true") // the flag exists
+	}
+	return f.AdmitThrough(ctx, &settings, c.Out, func(out io.Writer, flags ...string) error { return c.Send(ctx, out, c.Line(flags...)) })
+}
+
+func (f *admitFlags) grants(c *command.Call) relay.Query[access.Grants] {
+	return f.Query(func(ctx context.Context) (*operator.Connection, error) { return f.members.Connect(ctx, c.Target) })
+}
+
+// confirm returns the settings if the application is to be admitted.
+func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *relay.Observer) (config.Config, error) {
+	settings, err := f.members.Config(c.Target)
+	if err = cmp.Or(f.Check(), err); err == nil && c.Stack != nil {
+		err = f.CheckRole(&settings)
+	}
+	grants := access.Grants{IsEnforced: true}
+	if err == nil && f.Enforce {
+		grants, err = f.grants(c).Through(ctx, observer)
+	}
+	switch {
+	case err != nil:
+		return settings, err
+	case grants.Obstacle != "":
+		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
+			"omit --enforce, and see docs/identity.md#enable-authentication")
+	case grants.IsEnforced && c.StopsAt(f.Grant()):
+		return settings, operator.ErrCanceled
+	case grants.IsEnforced:
+		return settings, nil
+	}
+	isConfirmed := c.Aside(func() bool {
+		if !c.Yes || f.PublicKey == nil && f.Role == "" { // else the sender has shown it
+			grants.Show(c.Terminal)
+			showConnected(ctx, c, settings.ClientPort)
+		}
+		return c.Confirm(ctx, "Enable authentication?")
+	})
+	if !isConfirmed {
+		return settings, operator.ErrCanceled
+	}
+	return settings, nil
+}
+
+// showConnected names the machines that use a stack now. etcd does not tell as which user.
+func showConnected(ctx context.Context, c *command.Call, port int) {
+	if c.Stack == nil {
+		return
+	}
+	shell, err := c.Shell(ctx)
+	var clients []string
+	for _, id := range c.Stack.Instances() {
+		var sockets string
+		if err == nil {
+			sockets, err = shell(ctx, id, fmt.Sprintf(access.ListSockets, port))
+		}
+		for _, address := range access.Connected(sockets) {
+			if !c.Stack.HasAddress(address.String()) {
+				clients = append(clients, address.String())
+			}
+		}
+	}
+	if clients = slices.Compact(slices.Sorted(slices.Values(clients))); len(clients) > 0 {
+		c.Show("Connected", "%s: check which certificates they use", strings.Join(clients, ", "))
+	} else if err == nil {
+		c.Show("Connected", "no client")
+	}
+	if err != nil {
+		c.Show("Unchecked", "which clients are connected: %v", err)
+	}
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,20 +12,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
 // newAllowCommand decides which IAM roles get certificates.
 func newAllowCommand() *cobra.Command {
-	var o operator.Flags
+	var members operator.Flags
 	var user string
 	var remove bool
-	cmd := &cobra.Command{
-		Use:   "allow [ROLE-ARN {--user NAME | --remove}]",
+	cmd := command.New(&cobra.Command{
+		Use:   "allow [CLUSTER] [ROLE-ARN {--user NAME | --remove}]",
 		Short: "allow an IAM role to request certificates for an etcd user",
 		Long: `Allow an application to request client certificates with its IAM role. The
 application runs etcd-appliance cert --from, and needs no secret or access to
@@ -31,54 +32,82 @@ the CA key. Without arguments, list the allowed roles.
 
 Each role maps to one etcd user, which cannot be root. Certificates remain valid
 for 24 hours, even if you remove the role.`,
-		Example: "  etcd-appliance allow arn:aws:iam::123456789012:role/app --user app",
+		Example: "  etcd-appliance allow prod\n  etcd-appliance allow prod arn:aws:iam::123456789012:role/app --user app",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var role issuer.Role
-			err := errors.New("specify a role ARN with --user or --remove, or no arguments to list all roles")
-			if len(args) == 0 && user == "" && !remove {
-				err = nil
-			} else if len(args) == 1 && (user != "") != remove {
-				role, err = issuer.ParseRole(args[0])
+	}, command.Is{
+		Runs: command.InNetwork, As: command.Instance, Changes: command.Immediately, Lists: true, HasPublicArgs: true,
+		IsArgument: func(word string) bool { return strings.ContainsAny(word, ":/") },
+		When: func(c *command.Call, is *command.Is) {
+			if len(c.Args) == 0 {
+				is.Changes = command.Nothing
 			}
-			if err == nil && user != "" {
-				err = issuer.CheckUser(user)
-			}
-			if err != nil {
-				return cli.UsageError(cli.WithHint(err, "for example: etcd-appliance allow arn:aws:iam::123456789012:role/app --user app"))
-			}
-			tls, members, err := o.Connect(cmd.Context(), cmd.Flags())
-			if err != nil {
-				return err
-			}
-			etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)})
-			defer etcd.Close()
-			a := &access.Roles{Etcd: etcd, Endpoints: members, Out: cmd.OutOrStdout()}
-			if role == "" {
-				return listRoles(cmd.Context(), a)
-			}
-			return a.Set(cmd.Context(), role, user)
 		},
-	}
-	cmd.Flags().StringVar(&user, "user", "", "etcd user to map the role to")
+	}, func(ctx context.Context, c *command.Call) error {
+		role, err := roleToAllow(c.Args, user, remove)
+		if err != nil {
+			return cli.UsageError(cli.WithHint(err, "for example: etcd-appliance allow arn:aws:iam::123456789012:role/app --user app"))
+		}
+		etcd, err := members.Connect(ctx, c.Target)
+		if err != nil {
+			return err
+		}
+		defer etcd.Close()
+		roles := &access.Roles{Etcd: etcd, Endpoints: etcd.Endpoints, Out: c.Out}
+		switch {
+		case role == "":
+			return listRoles(ctx, roles, c.JSON)
+		case c.StopsAt(fmt.Sprintf("%s then gets certificates for %s.", role, cmp.Or(user, "no user"))):
+			return nil
+		}
+		return roles.Set(ctx, role, user)
+	})
+	cmd.Flags().StringVar(&user, "user", "", "etcd `user` to map the role to")
 	cmd.Flags().BoolVar(&remove, "remove", false, "stop issuing certificates to the role")
-	o.Add(cmd.Flags())
+	cli.Public.Set(cmd.Flags(), "user")
+	members.Add(cmd.Flags())
 	return cmd
 }
 
-func listRoles(ctx context.Context, a *access.Roles) error {
-	keys, err := a.Read(ctx)
-	if err != nil {
-		return err
+// roleToAllow returns an empty role for a listing.
+func roleToAllow(args []string, user string, remove bool) (issuer.Role, error) {
+	switch {
+	case len(args) == 0 && user == "" && !remove:
+		return "", nil
+	case len(args) == 0 || (user != "") == remove:
+		return "", errors.New("specify a role ARN with --user or --remove, or no arguments to list all roles")
 	}
-	if len(keys) == 0 {
+	role, err := issuer.ParseRole(args[0])
+	if err == nil && user != "" {
+		err = issuer.CheckUser(user)
+	}
+	return role, err
+}
+
+// allowedRole is an element of allow --json.
+type allowedRole struct {
+	User string `json:"user"`
+	Role string `json:"role"`
+}
+
+func listRoles(ctx context.Context, a *access.Roles, asJSON bool) error {
+	keys, err := a.Read(ctx)
+	list := []allowedRole{}
+	for _, key := range keys {
+		list = append(list, allowedRole{key.Value, strings.TrimPrefix(key.Key, issuer.AllowedKeys)})
+	}
+	switch {
+	case err != nil:
+		return err
+	case asJSON:
+		return json.NewEncoder(a.Out).Encode(list)
+	case len(list) == 0:
 		fmt.Fprintln(a.Out, "No IAM role is allowed to get certificates.")
 		return nil
 	}
 	table := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "USER\tROLE")
-	for _, key := range keys {
-		fmt.Fprintf(table, "%s\t%s\n", printable(key.Value), printable(strings.TrimPrefix(key.Key, issuer.AllowedKeys)))
+	for _, one := range list {
+		fmt.Fprintf(table, "%s\t%s\n", cli.Escaped(one.User), cli.Escaped(one.Role))
 	}
 	return table.Flush()
 }

@@ -29,7 +29,7 @@ func TestAllow_EscapesWhatEtcdContains(t *testing.T) {
 		{Key: issuer.AllowedKeys + long, Value: "app"},
 		{Key: issuer.AllowedKeys + "evil\x1b[1A\x1b[2K", Value: "root\r\n"},
 	}}}, Out: &out}
-	if err := listRoles(t.Context(), a); err != nil {
+	if err := listRoles(t.Context(), a, false); err != nil {
 		t.Fatal(err)
 	}
 	if text := out.String(); strings.ContainsAny(text, "\x1b\r") || !strings.Contains(text, `"evil\x1b[1A\x1b[2K"`) || !strings.Contains(text, long+"\n") || strings.Count(text, "\n") != 3 {

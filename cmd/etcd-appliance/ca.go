@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -21,41 +22,42 @@ import (
 // newCACommand prints the CA certificate that clients need.
 func newCACommand() *cobra.Command {
 	var o operator.Flags
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "ca",
 		Short: "print the cluster's CA certificate",
 		Long: `Print the CA certificate of a cluster that uses --authority-key.
 
 The certificate is fetched from a member and verified against the public key in
 KMS, so neither DNS nor the network has to be trusted. Requires the
-kms:GetPublicKey permission.`,
-		Example: "  etcd-appliance ca --authority-key alias/etcd-releaseetcd \\\n    --endpoints https://releaseetcd.elephant.example.org:2379 > ca.pem",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.Config(cmd.Flags())
-			if err != nil {
-				return cli.UsageError(err)
-			}
-			key, err := connect.Key(cmd.Context(), c.TLS.SigningKey())
-			if err != nil {
+kms:GetPublicKey permission, and a route to the members. admit and cert write the
+same file without one.`,
+		Example: "  etcd-appliance ca prod > ca.pem\n" +
+			"  etcd-appliance ca --authority-key alias/etcd-prod --endpoints https://prod.etcd-prod.internal:2379 > ca.pem",
+	}, command.Is{Prints: command.Data}, func(ctx context.Context, call *command.Call) error {
+		c, err := o.Config(call.Target)
+		if err != nil {
+			return err
+		}
+		key, err := connect.Key(ctx, c.TLS.SigningKey())
+		if err != nil {
+			return err
+		}
+		members, err := o.Members(&c)
+		if err != nil {
+			return err
+		}
+		var failed []error
+		for _, member := range members {
+			operator.WaitsFor(ctx, member)
+			ca, err := fetchCA(ctx, key, member)
+			if err == nil {
+				_, err = call.Out.Write(authority.PEM(ca))
 				return err
 			}
-			members, err := o.Members(&c)
-			if err != nil {
-				return err
-			}
-			var failed []error
-			for _, member := range members {
-				ca, err := fetchCA(cmd.Context(), key, member)
-				if err == nil {
-					_, err = cmd.OutOrStdout().Write(authority.PEM(ca))
-					return err
-				}
-				failed = append(failed, err)
-			}
-			return cli.WithHint(errors.Join(failed...), "set --endpoints to running members that use --authority-key")
-		},
-	}
+			failed = append(failed, err)
+		}
+		return cli.WithHint(errors.Join(failed...), "set --endpoints to running members that use --authority-key")
+	})
 	o.Add(cmd.Flags())
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
@@ -17,7 +18,6 @@ import (
 // certificateFlags are the flags of cert.
 type certificateFlags struct {
 	access.Certificate
-	daemon config.Loader
 	noUser bool
 	every  time.Duration // between two renewals; 0: the command ends
 }
@@ -25,7 +25,7 @@ type certificateFlags struct {
 // newCertCommand creates a client's certificate.
 func newCertCommand() *cobra.Command {
 	var f certificateFlags
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "cert {--user NAME | --no-user}",
 		Short: "issue or renew a client certificate",
 		Long: `Issue a client certificate for a cluster that uses --authority-key, and print
@@ -41,41 +41,42 @@ IAM role must first be allowed with etcd-appliance allow.
 Without --from, the command requires the kms:Sign permission. Anyone with that
 permission can issue a certificate for any user, including root. etcd accepts a
 certificate until it expires.`,
-		Example: "  etcd-appliance cert --user app --from releaseetcd.elephant.example.org --authority-key alias/etcd-releaseetcd",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.Check(); err != nil {
-				return err
-			}
-			if f.every != 0 && (f.From == "" || f.every < time.Second || f.every > issuer.Life/2) {
-				return cli.UsageError(cli.WithHint(fmt.Errorf("flag --every: %s is out of range, or --from is missing", f.every), "use --from and an interval of at most 12h: the cluster issues 24-hour certificates"))
-			}
-			c, err := f.daemon.Read(cmd.Flags())
-			if err != nil {
-				return cli.UsageError(err)
-			}
-			if err := f.Create(cmd.Context(), &c, cmd.OutOrStdout()); err != nil || f.every == 0 {
-				return err
-			}
-			f.keep(cmd.Context(), &c, cli.NewLogger("auto", "info", cmd.ErrOrStderr()))
-			return nil
-		},
-	}
+		Example: "  etcd-appliance cert prod --user app\n" +
+			"  etcd-appliance cert --user app --from prod.etcd-prod.internal --authority-key alias/etcd-prod",
+	}, command.Is{
+		Prints: command.Script, When: func(_ *command.Call, is *command.Is) { is.Endless = f.every != 0 },
+	}, func(ctx context.Context, call *command.Call) error {
+		if err := f.Check(); err != nil {
+			return err
+		}
+		if f.every != 0 && (f.From == "" || f.every < time.Second || f.every > issuer.Life/2) {
+			return cli.UsageError(cli.WithHint(fmt.Errorf("flag --every: %s is out of range, or --from is missing", f.every), "use --from and an interval of at most 12h: the cluster issues 24-hour certificates"))
+		}
+		c, err := call.Config()
+		if err != nil {
+			return err
+		}
+		if err := f.Create(ctx, &c, call.Out); err != nil || f.every == 0 {
+			return err
+		}
+		f.keep(ctx, &c, cli.NewLogger("auto", "info", call.Err))
+		return nil
+	})
 	flags := cmd.Flags()
-	flags.SortFlags = false
 	flags.StringVar(&f.User, "user", "", "etcd user (the certificate's common name)")
 	flags.StringVar(&f.From, "from", "", "request the certificate from this cluster (HOST or HOST:PORT) using your IAM role")
 	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate at this interval, such as 8h")
 	flags.BoolVar(&f.noUser, "no-user", false, "omit the user, for password authentication or when authentication is disabled")
 	flags.StringVar(&f.Dir, "dir", ".", "output directory")
 	flags.IntVar(&f.Days, "days", 90, "validity period in days")
-	f.daemon.AddSettings(flags, []config.Usage{
+	cli.NamesCluster.Set(flags, "from")
+	config.AddSettings(flags, []config.Usage{
 		{"authority-key", "KMS key that signs the cluster's certificates"},
 		{"cluster-name", "cluster name"},
 		{"hosted-zone", "hosted zone of the cluster, for the printed address"},
 		{"trusted-ca-file", "with --from: CA certificate of the cluster, instead of --authority-key"},
 		{"config", "the daemon's configuration file"},
-	})
+	}...)
 	cmd.MarkFlagsMutuallyExclusive("user", "no-user")
 	cmd.MarkFlagsMutuallyExclusive("from", "no-user")
 	cmd.MarkFlagsMutuallyExclusive("from", "days")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +9,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/drill"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/revert"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
@@ -23,9 +28,8 @@ const drillElsewhere = "the drill needs a machine in the VPC that is not a membe
 
 func newDrillCommand() *cobra.Command {
 	var o drill.Options
-	var yes bool
-	cmd := &cobra.Command{
-		Use:   "drill --stack NAME",
+	cmd := command.New(&cobra.Command{
+		Use:   "drill",
 		Short: "test that a stack recovers from failures without data loss",
 		Long: `Terminate a follower and the leader, refresh all instances, revert deleted keys
 and verify the archive, while a client writes through the cluster's DNS name.
@@ -35,43 +39,53 @@ The command shows its plan and prompts for confirmation. It stops at the first
 failure, and prints a report that omits account details. It needs a machine in
 the VPC that is not a member. From outside the VPC, it runs through Systems
 Manager on the instance that etcd-appliance template drill-host creates.`,
-		Example: "  etcd-appliance drill --stack releaseetcd --total-loss",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Out = cmd.OutOrStdout()
-			if err := openDrill(cmd.Context(), &o); err != nil {
-				return err
-			}
-			d := drill.New(o)
-			defer d.Close()
-			if err := d.Check(cmd.Context()); err != nil {
-				return fmt.Errorf("the drill has not started: %w", err)
-			}
-			fmt.Fprintf(o.Out, "The drill writes keys under %s, and runs these steps on the group %s in %s:\n", drill.Prefix, o.Config.Group, o.AWS.Region)
-			for n, act := range d.Program() {
-				fmt.Fprintf(o.Out, "  %d. %s\n", n+1, act.Title)
-			}
-			if !yes && !operator.ConfirmUntil(cmd.Context(), bufio.NewScanner(cmd.InOrStdin()), o.Out, "All instances will be replaced. Start?") {
-				return errCanceled
-			}
-			return runDrill(cmd.Context(), d)
-		},
-	}
+		Example: "  etcd-appliance drill prod --total-loss",
+	}, command.Is{Runs: command.InNetwork, Changes: command.AfterPrompt, Send: sendDrill}, func(ctx context.Context, c *command.Call) error {
+		if err := openDrill(ctx, c, &o); err != nil {
+			return err
+		}
+		d := drill.New(o)
+		defer d.Close()
+		if err := d.Check(ctx); err != nil {
+			return fmt.Errorf("the drill has not started: %w", err)
+		}
+		fmt.Fprintf(o.Out, "The drill writes keys under %s, and runs these steps on the group %s in %s:\n", drill.Prefix, o.Config.Group, o.AWS.Region)
+		for n, act := range d.Program() {
+			fmt.Fprintf(o.Out, "  %d. %s\n", n+1, act.Title)
+		}
+		if !c.Confirm(ctx, "All instances will be replaced. Start?") {
+			return operator.ErrCanceled
+		}
+		operator.WaitsFor(ctx, "the cluster to recover from this step")
+		return runDrill(ctx, c, d)
+	})
 	cmd.Flags().BoolVar(&o.TotalLoss, "total-loss", false, "also terminate all instances, and wait for the restore and the alarm; refused if the cluster has other keys")
 	config.DurationVar(cmd.Flags(), &o.Patience, "step-timeout", 10*time.Minute, "maximum time to replace one instance")
-	addNameserver(cmd.Flags(), &o.Nameserver)
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	operator.AddNameserver(cmd.Flags(), &o.Nameserver)
 	return cmd
 }
 
+// sendDrill uses a machine that is no member, because the drill terminates all of those.
+func sendDrill(ctx context.Context, c *command.Call) error {
+	settings, _ := c.Config() // a command is sent only with valid settings
+	hosts, err := c.Stack.DrillHosts(ctx, settings.ClusterName)
+	if len(hosts) > 0 {
+		if err = c.Send(ctx, c.Out, append(c.Line(), "--stack="+c.Stack.Group), hosts...); !errors.Is(err, relay.ErrUnavailable) {
+			return err
+		}
+		return cli.WithHint(err, drillElsewhere)
+	}
+	return cli.WithHint(errors.Join(c.NotHere, err), drillElsewhere)
+}
+
 // openDrill completes the options with the settings of the stack.
-func openDrill(ctx context.Context, o *drill.Options) error {
-	c, err := operator.DaemonHere()
+func openDrill(ctx context.Context, call *command.Call, o *drill.Options) error {
+	c, err := call.Config()
 	switch {
-	case operator.Remote() == nil:
+	case call.Stack == nil:
 		return cli.UsageError(cli.WithHint(errors.New("the drill requires --stack, and must run on a machine outside that stack"), drillElsewhere))
 	case err != nil:
-		return cli.UsageError(err)
+		return err
 	case c.HostedZone == "" || c.Archive == "" || len(c.ActiveRegions) > 0:
 		return errors.New("the drill requires a single-region cluster with a hosted zone and an archive")
 	}
@@ -79,31 +93,45 @@ func openDrill(ctx context.Context, o *drill.Options) error {
 	errs[0] = operator.NameZone(ctx, &c)
 	o.AWS, errs[1] = awsclient.Settings(ctx)
 	o.Groups, errs[2] = operator.OpenGroups(ctx, c.Group, nil)
-	o.Archive, errs[3] = operator.OpenArchive(ctx, nil)
+	o.Archive, errs[3] = call.Archive(ctx, nil)
 	o.TLS, errs[4] = operator.ClientTLS(ctx, &c)
-	o.Nameserver, errs[5] = nameserverOf(o.Nameserver)
-	if o.Config = &c; c.LogGroup != "" {
-		o.Survey = remoteSurvey(&c)
+	o.Nameserver, errs[5] = operator.Nameserver(o.Nameserver)
+	if o.Config, o.Out = &c, call.Out; c.LogGroup != "" {
+		o.Survey = look.InCloudWatch(call.Stack, &c)
 	}
-	o.Verify = func(ctx context.Context) error { return runQuietly(ctx, newArchiveVerifyCommand()) }
+	o.Verify = func(ctx context.Context) error {
+		return withMembers(ctx, call, func(cluster *operator.Cluster) error {
+			_, err := archive.Verify(ctx, o.Archive, "", drillDir, cluster, func(string, int64, int64) {})
+			return err
+		})
+	}
 	o.Revert = func(ctx context.Context, prefix string, at time.Time) error {
-		return runQuietly(ctx, newRevertCommand(), "--apply", "--prefix", prefix, "--at", operator.UTC(at))
+		r := operation.RevertRequest{Apply: true, At: operator.UTC(at)}
+		r.Prefixes, r.Target.Time = []string{prefix}, at.Truncate(time.Second)
+		return withMembers(ctx, call, func(cluster *operator.Cluster) error {
+			return revert.Run(ctx, &operator.Terminal{Out: io.Discard, Err: io.Discard}, cluster, o.Archive, drillDir, r)
+		})
 	}
 	return errors.Join(errs[:]...)
 }
 
-// runQuietly runs another command on the current instances of the stack.
-func runQuietly(ctx context.Context, cmd *cobra.Command, args ...string) error {
-	if err := operator.Remote().Refresh(ctx); err != nil {
+// drillDir has room for a database, unlike a /tmp in memory.
+const drillDir = "/var/tmp"
+
+// withMembers connects to the current instances of the stack.
+func withMembers(ctx context.Context, c *command.Call, use func(*operator.Cluster) error) error {
+	if err := c.Stack.Refresh(ctx); err != nil {
 		return err
 	}
-	cmd.SetOut(io.Discard)
-	cmd.SetErr(io.Discard)
-	cmd.SetArgs(append([]string{}, args...)) // nil would be those of this process
-	return cmd.ExecuteContext(ctx)
+	cluster, err := (&operator.EtcdFlags{Dir: drillDir}).Open(ctx, c.Target)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	return use(cluster)
 }
 
-func runDrill(ctx context.Context, d *drill.Drill) error {
+func runDrill(ctx context.Context, c *command.Call, d *drill.Drill) error {
 	err := d.Run(ctx)
 	var seen *status.Survey
 	if err != nil && d.Survey != nil {
@@ -113,9 +141,9 @@ func runDrill(ctx context.Context, d *drill.Drill) error {
 			}
 		}
 	}
-	fmt.Fprintf(d.Out, "\n--- report, without details of your account ---\n%s--- end of the report ---\n", d.Report(version, err, seen))
+	fmt.Fprintf(d.Out, "\n--- report, without details of your account ---\n%s--- end of the report ---\n", d.Report(c.Version(), err, seen))
 	if err != nil {
-		return cli.WithHint(err, "a replacement or refresh that has started continues; see etcd-appliance events --stack "+cli.Quote(operator.Remote().Name))
+		return cli.WithHint(err, "a replacement or refresh that has started continues; see etcd-appliance events")
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -12,10 +11,10 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -35,6 +34,10 @@ a copy. Otherwise it keeps the data, and reports data_kept until you delete it.`
 	}
 	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data directory (default: the daemon's)")
 	cmd.PersistentFlags().StringVar(&k.location, "archive", "", "s3://BUCKET/PREFIX (default: the daemon's)")
+	cli.Manual.Set(cmd.PersistentFlags(), "data-dir", "archive")
+	for _, mark := range []cli.Mark{cli.LocalFile, cli.NamesCluster, cli.NeedsNoAWS} {
+		mark.Set(cmd.PersistentFlags(), "data-dir")
+	}
 	cmd.AddCommand(newKeptListCommand(&k), newKeptDiffCommand(&k), newKeptDeleteCommand(&k))
 	return cmd
 }
@@ -43,6 +46,7 @@ a copy. Otherwise it keeps the data, and reports data_kept until you delete it.`
 type keptData struct {
 	dataDir, location string
 
+	target *operator.Target
 	daemon config.Config
 	dir    *datadir.Dir
 	store  *archive.Bucket // nil: there is no archive
@@ -59,7 +63,7 @@ type keptItem struct {
 // list returns the directories and the notices. If only the archive cannot be read, it returns the
 // directories with the error.
 func (k *keptData) list(ctx context.Context) (items []keptItem, err error) {
-	c, err := operator.DaemonHere()
+	c, err := k.target.Config()
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +86,7 @@ func (k *keptData) list(ctx context.Context) (items []keptItem, err error) {
 	if location == "" {
 		return items, nil
 	}
-	if k.store, err = connect.Archive(ctx, location); err != nil {
+	if k.store, err = connect.Archive(ctx, location, c.ArchiveKey); err != nil {
 		return items, err
 	}
 	notices, err := archive.Notices(ctx, k.store)
@@ -117,48 +121,13 @@ func (k *keptData) findAny(ctx context.Context, text string) (keptItem, error) {
 		return items[i], nil
 	}
 	return keptItem{}, cmp.Or(err, cli.WithHint(fmt.Errorf("no kept data is named %q", name),
-		"run etcd-appliance kept list on the instance that reports it"))
+		"etcd-appliance kept list shows the names"))
 }
 
-func newKeptListCommand(k *keptData) *cobra.Command {
-	return &cobra.Command{
-		Use:     "list",
-		Short:   "list the kept data on this instance and in the archive",
-		Example: "  etcd-appliance kept list",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			items, err := k.list(cmd.Context())
-			switch {
-			case len(items) > 0 || err != nil:
-			case operator.Remote() != nil:
-				fmt.Fprintln(cmd.OutOrStdout(), "The archive has no kept data.")
-			default:
-				fmt.Fprintln(cmd.OutOrStdout(), "No data is kept.")
-			}
-			defer listOnInstances(cmd)
-			table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			for i, item := range items {
-				if i == 0 {
-					fmt.Fprintln(table, "NAME\tWHERE\tSTATE")
-				}
-				fmt.Fprintf(table, "%s\t%s\t%s\n", printable(item.name), item.where(), item.state())
-			}
-			return errors.Join(table.Flush(), err)
-		},
-	}
-}
-
-// listOnInstances adds what only the instances of a stack have, such as the data of a replaced cluster.
-func listOnInstances(cmd *cobra.Command) {
-	if operator.Remote() == nil {
-		return
-	}
-	for _, id := range operator.Remote().Instances() {
-		fmt.Fprintf(cmd.OutOrStdout(), "\nOn %s:\n", id)
-		_ = cmd.Flags().Set("instance", id) // the flag exists
-		if err := relayed(cmd, nil, errors.New("this reads an instance's disk"), cmd.OutOrStdout()); err != nil {
-			fmt.Fprintf(cmd.OutOrStdout(), "Unknown: %s\n", printable(err.Error()))
-		}
+// needsKept is [command.Is.When] for a command whose argument names kept data.
+func (k *keptData) needsKept(c *command.Call, _ *command.Is) {
+	if k.target = c.Target; len(c.Args) > 0 {
+		c.Needs.Kept = c.Args[0]
 	}
 }
 
@@ -189,29 +158,31 @@ func (i *keptItem) state() string {
 }
 
 func newKeptDeleteCommand(k *keptData) *cobra.Command {
-	var yes bool
-	cmd := &cobra.Command{
+	return command.New(&cobra.Command{
 		Use:   "delete NAME",
 		Short: "delete kept data from this instance and clear its report",
 		Long: `Delete a kept directory from this instance, and dismiss its notice in the
 archive. Any archived copy remains until you delete it from S3.`,
-		Example: "  etcd-appliance kept delete 20261217T103200Z-member-was-removed",
+		Example: "  etcd-appliance kept delete --stack prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			item, err := k.findAny(cmd.Context(), args[0])
-			if err != nil {
-				return err
+	}, command.Is{
+		As: command.Instance, Changes: command.AfterPrompt,
+		When: func(c *command.Call, is *command.Is) {
+			if k.needsKept(c, is); c.Stack != nil && len(c.Stack.Instances()) > 0 && c.Flag("archive") == "" {
+				is.Runs = command.OnInstance // the data on its disk would be reported again
 			}
-			out := cmd.OutOrStdout()
-			fmt.Fprintf(out, "%s (%s): %s.\n", printable(item.name), item.where(), item.state())
-			if !yes && !operator.Confirm(bufio.NewScanner(cmd.InOrStdin()), out, "Delete this data?") {
-				return cli.WithHint(errors.New("nothing was deleted"), "answer y, or add --yes")
-			}
-			return k.delete(cmd.Context(), out, item)
 		},
-	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	return cmd
+	}, func(ctx context.Context, c *command.Call) error {
+		item, err := k.findAny(ctx, c.Args[0])
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(c.Out, "%s (%s): %s.\n", cli.Escaped(item.name), item.where(), item.state())
+		if !c.Confirm(ctx, "Delete this data?") {
+			return cli.WithHint(errors.New("nothing was deleted"), "answer y, or add --yes")
+		}
+		return k.delete(ctx, c.Out, item)
+	})
 }
 
 func (k *keptData) delete(ctx context.Context, out io.Writer, item keptItem) error {

@@ -13,9 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/kept"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
@@ -35,7 +37,7 @@ type keptDiff struct {
 
 func newKeptDiffCommand(k *keptData) *cobra.Command {
 	d := keptDiff{keptData: k}
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "diff NAME|DIRECTORY",
 		Short: "show kept writes that are missing from the cluster",
 		Long: `Compare kept data, including unapplied writes in its write-ahead log, with the
@@ -45,18 +47,18 @@ read-only.
 
 With --json, print one line per write, with base64-encoded "key" and "value"
 fields, one "differs" line per other key, and a summary line.`,
-		Example: "  etcd-appliance kept diff 20261217T103200Z-member-was-removed",
+		Example: "  etcd-appliance kept diff --stack prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			d.out = cmd.OutOrStdout()
-			if d.json && !cmd.Flags().Changed("limit") {
-				d.limit = -1
-			}
-			return d.run(cmd.Context(), args[0])
-		},
-	}
+	}, command.Is{
+		Runs: command.OnInstance, As: command.Instance, Prints: command.Data, Lists: true, When: k.needsKept,
+	}, func(ctx context.Context, c *command.Call) error {
+		if d.out, d.json = c.Out, c.JSON; d.json && c.Flag("limit") == "" {
+			d.limit = -1
+		}
+		operator.WaitsFor(ctx, "the comparison")
+		return d.run(ctx, c.Args[0])
+	})
 	d.etcd.Add(cmd.Flags())
-	cmd.Flags().BoolVar(&d.json, "json", false, "print JSON lines with untruncated values")
 	cmd.Flags().IntVar(&d.limit, "limit", 100, "maximum number of keys to show; -1 for all, the default with --json")
 	return cmd
 }
@@ -65,7 +67,7 @@ func (d *keptDiff) run(ctx context.Context, name string) error {
 	c := &kept.Comparison{Found: d.print, Connect: func() (_ archive.Past, err error) {
 		if d.cluster == nil {
 			d.etcd.NoLocal = true // the result decides whether data is deleted
-			d.cluster, err = d.etcd.Open(ctx)
+			d.cluster, err = d.etcd.Open(ctx, d.target)
 		}
 		return d.cluster, err
 	}}
@@ -84,7 +86,7 @@ func (d *keptDiff) run(ctx context.Context, name string) error {
 		fmt.Fprintf(d.out, "These differences are not known writes, so do not rewrite them:\n%s", &d.differences)
 		d.printRest(d.differing)
 	}
-	fmt.Fprintf(d.out, "%s %s.\n", printable(filepath.Base(name)), finding)
+	fmt.Fprintf(d.out, "%s %s.\n", cli.Escaped(filepath.Base(name)), finding)
 	if finding.Missing > 0 && finding.Unknown != "" {
 		fmt.Fprintf(d.out, "There may be more: %s.\n", finding.Unknown)
 	}
@@ -128,8 +130,8 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 // notice of what a first cluster lacks is in its own archive, and the history is in the other.
 func (d *keptDiff) compareFolder(ctx context.Context, c *kept.Comparison, folder string) (archive.Finding, error) {
 	f, err := c.Folder(ctx, d.store, folder, d.etcd.Dir)
-	if daemon, failed := operator.DaemonHere(); errors.Is(err, archive.ErrEmpty) && failed == nil && daemon.RestoresFirst() {
-		f, err = c.Folder(ctx, connect.LateArchive(daemon.RestoreFrom), folder, d.etcd.Dir)
+	if daemon, failed := d.target.Config(); errors.Is(err, archive.ErrEmpty) && failed == nil && daemon.RestoresFirst() {
+		f, err = c.Folder(ctx, connect.LateArchive(daemon.RestoreFrom, ""), folder, d.etcd.Dir)
 	}
 	if errors.Is(err, archive.ErrEmpty) {
 		return archive.Finding{Unknown: "this archive has none of its objects"}, nil
@@ -181,7 +183,7 @@ func (d *keptDiff) print(m archive.Missing) {
 	if m.OnlyLogged {
 		notes += "; only in the log, so perhaps refused or never acknowledged"
 	}
-	fmt.Fprintf(d.out, "%s  %s  (%s)\n", printable(m.Key), describeValue(m.Then, "deleted"), notes)
+	fmt.Fprintf(d.out, "%s  %s  (%s)\n", cli.Escaped(m.Key), describeValue(m.Then, "deleted"), notes)
 }
 
 func (d *keptDiff) printDifference(m archive.Missing) {
@@ -202,7 +204,7 @@ func (d *keptDiff) printDifference(m archive.Missing) {
 	default:
 		why = "damaged, or changed later by the cluster"
 	}
-	fmt.Fprintf(&d.differences, "  %s  %s  (cluster: %s; %s)\n", printable(m.Key), describeValue(m.Then, "absent"), describeValue(m.Now, "absent"), why)
+	fmt.Fprintf(&d.differences, "  %s  %s  (cluster: %s; %s)\n", cli.Escaped(m.Key), describeValue(m.Then, "absent"), describeValue(m.Now, "absent"), why)
 }
 
 func (d *keptDiff) printRest(found int) {

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/migration"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
 
@@ -20,21 +20,23 @@ func newMigrateCommand() *cobra.Command {
 		Long: `A group with the setting --join joins an existing cluster. These commands connect the
 two CAs, and end the migration in either direction: docs/migrate.md.`,
 	}
-	commit := newMigrationCommand((*operation.Migrate).Commit, &cobra.Command{
+	commit := newMigrationCommand((*operation.Migrate).Commit, command.Is{}, &cobra.Command{
 		Use:   "commit",
 		Short: "let all instances vote, so that the quorum depends on the group",
 		Long: `Until you commit, fewer instances vote than there are old members, so those alone are a
 quorum. finish commits too. Run this command before you move the clients if the cluster has
 one or two old members. migrate leave still cancels the migration afterwards.`,
 	})
-	finish := newMigrationCommand((*operation.Migrate).Finish, &cobra.Command{
+	finish := newMigrationCommand((*operation.Migrate).Finish, command.Is{Runs: command.InNetwork, As: command.Instance}, &cobra.Command{
 		Use:   "finish",
 		Short: "remove the external members",
 		Long: `Show whether clients still use the external members, and prompt for confirmation. Then let
 all instances vote, and remove those members one at a time. This cannot be undone. If the
 command is interrupted, run it again.`,
 	})
-	leave := newMigrationCommand((*operation.Migrate).Leave, &cobra.Command{
+	leave := newMigrationCommand((*operation.Migrate).Leave, command.Is{
+		IfMissing: "to remove what a deleted group has left, give --join, --ca-cert and --ca-key instead of --stack",
+	}, &cobra.Command{
 		Use:     "leave",
 		Aliases: []string{"cancel"},
 		Short:   "leave the cluster to the external members",
@@ -50,30 +52,30 @@ command then removes the members that the group has left behind.`,
 	return cmd
 }
 
-func newMigrationCommand(run func(*operation.Migrate, context.Context) (operation.Outcome, error), cmd *cobra.Command) *cobra.Command {
+func newMigrationCommand(run func(*operation.Migrate, context.Context) (operation.Outcome, error), is command.Is, cmd *cobra.Command) *cobra.Command {
 	var o operator.Flags
 	var m operation.Migrate
 	var ca operator.ExistingCA
-	cmd.Args, cmd.Example = cobra.NoArgs, "  etcd-appliance migrate "+cmd.Use+" --stack releaseetcd"
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := o.Config(cmd.Flags())
+	name := cmd.Use
+	is.Changes, cmd.Example = command.AfterPrompt, "  etcd-appliance migrate "+name+" prod"
+	command.New(cmd, is, func(ctx context.Context, call *command.Call) error {
+		c, err := o.Config(call.Target)
 		if err != nil {
-			return cli.UsageError(err)
+			return err
 		}
-		command := migration.Command{Config: &c, Flags: &o, CA: &ca, NeedsGroup: cmd.Use != "leave", In: cmd.InOrStdin(), Out: cmd.OutOrStdout()}
-		outcome, err := command.Run(cmd.Context(), m, run)
+		ports := migration.Command{Config: &c, Flags: &o, CA: &ca, NeedsGroup: name != "leave", Terminal: call.Terminal}
+		outcome, err := ports.Run(ctx, m, run)
 		if outcome.Declined {
-			return errCanceled
+			return operator.ErrCanceled
 		}
 		return err
-	}
-	o.Add(cmd.Flags(), joinUsage, config.Usage{"group", "auto-scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
-	cmd.Flags().BoolVar(&m.Yes, "yes", false, "do not prompt for confirmation")
-	if cmd.Use != "commit" {
+	})
+	o.Add(cmd.Flags(), migration.JoinUsage, config.Usage{"group", "auto-scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
+	if name != "commit" {
 		cmd.Flags().DurationVar(&m.Observe, "observe", 10*time.Second, "how long to count the requests of clients")
 		cmd.Flags().BoolVar(&m.Force, "force", false, "continue although clients use the members that are removed")
 	}
-	if cmd.Use == "leave" {
+	if name == "leave" {
 		ca.Add(cmd.Flags())
 	}
 	return cmd

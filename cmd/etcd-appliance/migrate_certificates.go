@@ -13,8 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/migration"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
@@ -24,56 +27,57 @@ import (
 func newMigrateTrustCommand() *cobra.Command {
 	var o operator.Flags
 	var ca operator.ExistingCA
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "trust --ca-cert FILE --ca-key FILE",
 		Short: "make the existing cluster and the group trust each other",
 		Long: `Run the checks of preflight, and sign the group's CA with the existing cluster's. The
 instances then join. No existing member restarts, and clients keep their certificates.
 
 The private key does not leave this machine. The certificates are stored in the archive.`,
-		Example: "  etcd-appliance migrate trust --stack releaseetcd --ca-cert ca.crt --ca-key ca.key",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, key, err := openCAKey(cmd, &o)
-			if err != nil {
-				return err
-			}
-			if len(c.Join) == 0 || c.Archive == "" {
-				return cli.UsageError(cli.WithHint(errors.New("the group needs the settings --join and --archive"), "see docs/migrate.md"))
-			}
-			trust, err := crossSign(key, c.ClusterName, &ca)
-			if err != nil {
-				return err
-			}
-			checks, err := checkJoin(cmd.Context(), &c, &ca)
-			if err != nil {
-				return err
-			}
-			if err := report(cmd.OutOrStdout(), checks, false); err != nil {
-				return fmt.Errorf("%w: nothing was changed", err)
-			}
-			if err := connect.CrossTrustIn(c.Archive).Write(cmd.Context(), key, c.ClusterName, trust); err != nil {
-				return err
-			}
-			fmt.Fprintln(cmd.OutOrStdout(), "The instances now join, as many as leave the old members a quorum. Follow them with etcd-appliance status --watch.")
+		Example: "  etcd-appliance migrate trust prod --ca-cert ca.crt --ca-key ca.key",
+	}, command.Is{Changes: command.Immediately}, func(ctx context.Context, call *command.Call) error {
+		c, key, err := openCAKey(ctx, call, &o)
+		if err != nil {
+			return err
+		}
+		if len(c.Join) == 0 || c.Archive == "" {
+			return cli.UsageError(cli.WithHint(errors.New("the group needs the settings --join and --archive"), "see docs/migrate.md"))
+		}
+		trust, err := crossSign(key, c.ClusterName, &ca)
+		if err != nil {
+			return err
+		}
+		checks, err := migration.Check(ctx, call.Stack, &c, &ca)
+		if err != nil {
+			return err
+		}
+		if err := preflight.Report(call.Out, checks, false); err != nil {
+			return fmt.Errorf("%w: nothing was changed", err)
+		}
+		if call.StopsAt("The existing cluster and the group then trust each other, and the instances join.") {
 			return nil
-		},
-	}
-	o.Add(cmd.Flags(), joinUsage, peerPortUsage, config.Usage{"archive", "the group's archive"})
+		}
+		if err := connect.CrossTrustIn(c.Archive).Write(ctx, c.ArchiveKey, key, c.ClusterName, trust); err != nil {
+			return err
+		}
+		fmt.Fprintln(call.Out, "The instances now join, as many as leave the old members a quorum. Follow them with etcd-appliance status --watch.")
+		return nil
+	})
+	o.Add(cmd.Flags(), migration.JoinUsage, migration.PeerPortUsage, config.Usage{"archive", "the group's archive"})
 	ca.Add(cmd.Flags())
 	return cmd
 }
 
 // openCAKey returns the settings, with the cluster name that is part of the CAs' names, and the key.
-func openCAKey(cmd *cobra.Command, o *operator.Flags) (config.Config, *authority.Key, error) {
-	c, err := o.Config(cmd.Flags())
+func openCAKey(ctx context.Context, call *command.Call, o *operator.Flags) (config.Config, *authority.Key, error) {
+	c, err := o.Config(call.Target)
 	if c.ClusterName = cmp.Or(c.ClusterName, c.Group); err == nil && c.ClusterName == "" {
 		err = cli.WithHint(errors.New("no cluster is given"), "name it with --stack, or with --cluster-name and --authority-key")
 	}
 	if err != nil {
 		return c, nil, cli.UsageError(err)
 	}
-	key, err := connect.Key(cmd.Context(), c.TLS.SigningKey())
+	key, err := connect.Key(ctx, c.TLS.SigningKey())
 	return c, key, err
 }
 
@@ -97,27 +101,30 @@ const externalLife = 365 * 24 * time.Hour
 func newMigrateCertCommand() *cobra.Command {
 	var o operator.Flags
 	var dir string
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "cert HOST...",
 		Short: "create the certificates of an external member, to move out",
 		Long: `Write a private key, a server and a peer certificate for the given IP addresses and DNS
 names of one machine, and the two CA certificates. They are valid for a year. A peer
 certificate grants full access to the cluster.`,
-		Example: "  etcd-appliance migrate cert --stack releaseetcd --dir /etc/etcd/pki 10.0.0.5",
+		Example: "  etcd-appliance migrate cert --stack prod --dir /etc/etcd/pki 10.0.0.5",
 		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			hosts, err := config.ParseJoin(strings.Join(args, ","))
-			if err != nil {
-				return cli.UsageError(cli.WithHint(fmt.Errorf("the command line %w", err), cli.HintOf(err)))
-			}
-			c, key, err := openCAKey(cmd, &o)
-			if err != nil {
-				return err
-			}
-			if err := issueExternal(cmd.Context(), key, c.ClusterName, hosts, dir); err != nil {
-				return connect.ExplainKey(err)
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), `ETCD_CERT_FILE=%[1]s/clients.pem
+	}, command.Is{Changes: command.Immediately, Prints: command.Script}, func(ctx context.Context, call *command.Call) error {
+		hosts, err := config.ParseJoin(strings.Join(call.Args, ","))
+		if err != nil {
+			return cli.UsageError(cli.WithHint(fmt.Errorf("the command line %w", err), cli.HintOf(err)))
+		}
+		c, key, err := openCAKey(ctx, call, &o)
+		if err != nil {
+			return err
+		}
+		if call.StopsAt(fmt.Sprintf("%s then gets certificates with full access for a year, in %s.", strings.Join(hosts, ", "), dir)) {
+			return nil
+		}
+		if err := issueExternal(ctx, key, c.ClusterName, hosts, dir); err != nil {
+			return connect.ExplainKey(err)
+		}
+		fmt.Fprintf(call.Out, `ETCD_CERT_FILE=%[1]s/clients.pem
 ETCD_KEY_FILE=%[1]s/member.key
 ETCD_TRUSTED_CA_FILE=%[1]s/clients-ca.pem
 ETCD_CLIENT_CERT_AUTH=true
@@ -126,9 +133,8 @@ ETCD_PEER_KEY_FILE=%[1]s/member.key
 ETCD_PEER_TRUSTED_CA_FILE=%[1]s/peers-ca.pem
 ETCD_PEER_CLIENT_CERT_AUTH=true
 `, cli.Quote(dir))
-			return nil
-		},
-	}
+		return nil
+	})
 	o.Add(cmd.Flags())
 	cmd.Flags().StringVar(&dir, "dir", ".", "`directory` for the files")
 	return cmd

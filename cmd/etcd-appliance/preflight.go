@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -15,7 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/migration"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -37,8 +37,7 @@ func newPreflightCommand() *cobra.Command {
 	var o operator.Flags
 	var ca operator.ExistingCA
 	var to, nameserver string
-	var asJSON bool
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "preflight {--to X.Y | --join HOSTS}",
 		Short: "check a running cluster before an upgrade or a migration",
 		Long: `Check the members, the group, the installed servers and the daemon's configuration,
@@ -48,65 +47,81 @@ the tag etcd-preflight of the group, which nothing reads. If there is an archive
 creates a small object there. On an instance it measures the disk for half a second, with
 writes of 2 KiB. The exit code is 1 if a check fails.
 
-On an instance of the cluster it needs no other flags. Elsewhere, name the members with
---endpoints. Lines with warn then show what could not be checked.
-
 Without --to, it checks whether the group can join the cluster of --join: versions,
 certificates, the members' hashes and settings, and the network in both directions. It
 prints the parameters that the stack needs. Run it on a machine of that cluster.`,
-		Example: "  etcd-appliance preflight --to 3.7\n  etcd-appliance preflight --to 3.7 --endpoints http://10.0.0.11:2379 --json",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !cmd.Flags().Changed("to") {
-				return preflightJoin(cmd, &o, &ca, asJSON)
+		Example: "  etcd-appliance preflight prod --to 3.7\n  etcd-appliance preflight --join 10.0.0.5 --ca-cert ca.crt --ca-key ca.key",
+	}, command.Is{
+		Runs: command.InNetwork, As: command.Instance, Lists: true,
+		When: func(c *command.Call, is *command.Is) {
+			if !c.Command.Flags().Changed("to") { // the route is one of its checks
+				is.Runs = command.WithGroup
 			}
-			minor, err := config.ParseMinor(to)
-			if err != nil {
-				return cli.UsageError(cli.WithHint(fmt.Errorf("flag --to: %q %w", to, err), cli.HintOf(err)))
-			}
-			c, err := o.Config(cmd.Flags())
-			seen := preflight.Seen{To: minor, Group: c.Group, EtcdDir: c.EtcdDir, Args: c.EtcdArgs, ConfigErr: err}
-			if err != nil {
-				seen.ServerErr = err
-			} else {
-				lookForServers(&c, &seen)
-			}
-			tls, err := operator.ClientTLS(cmd.Context(), &c)
-			if err != nil {
-				return cli.UsageError(err)
-			}
-			members, err := o.Members(&c)
-			if err != nil {
-				return err
-			}
-			if seen.Archive = c.Archive; seen.Archive != "" {
-				seen.ArchiveErr = tryArchive(cmd.Context(), c.Archive)
-				seen.ArchiveFix = cli.HintOf(seen.ArchiveErr)
-			}
-			if c.HasAuthority() {
-				seen.Authority, seen.AuthorityErr = c.TLS.AuthorityKey, trySigning(cmd.Context(), &c)
-				seen.AuthorityFix = cli.HintOf(seen.AuthorityErr)
-			}
-			if _, err := os.Stat(c.DataDir); err == nil {
-				seen.Write, seen.WriteMost, seen.WriteErr = preflight.WriteTimes(c.DataDir)
-			}
-			look(cmd.Context(), members, &c, tls, &seen)
-			_ = operator.NameZone(cmd.Context(), &c) // else the names are not checked
-			lookUp(cmd.Context(), &c, nameserver, tls, &seen)
-			seen.AccessFix = operator.AccessHint(cmd.Context(), errors.Join(seen.ListErr, seen.LockErr), "", members...)
-			return report(cmd.OutOrStdout(), preflight.Checks(&seen), asJSON)
 		},
-	}
+	}, func(ctx context.Context, call *command.Call) error {
+		if !call.Command.Flags().Changed("to") {
+			return preflightJoin(ctx, call, &o, &ca)
+		}
+		minor, err := config.ParseMinor(to)
+		if err != nil {
+			return cli.UsageError(cli.WithHint(fmt.Errorf("flag --to: %q %w", to, err), cli.HintOf(err)))
+		}
+		c, err := o.Config(call.Target)
+		seen := preflight.Seen{To: minor, Group: c.Group, EtcdDir: c.EtcdDir, Args: c.EtcdArgs, ConfigErr: err}
+		if err != nil {
+			seen.ServerErr = err
+		} else {
+			lookForServers(&c, &seen)
+		}
+		tls, err := operator.ClientTLS(ctx, &c)
+		if err != nil {
+			return cli.UsageError(err)
+		}
+		members, err := o.Members(&c)
+		if err != nil {
+			return err
+		}
+		if seen.Archive = c.Archive; seen.Archive != "" {
+			seen.ArchiveErr = tryArchive(ctx, &c)
+			seen.ArchiveFix = cli.HintOf(seen.ArchiveErr)
+		}
+		if c.HasAuthority() {
+			seen.Authority, seen.AuthorityErr = c.TLS.AuthorityKey, trySigning(ctx, &c)
+			seen.AuthorityFix = cli.HintOf(seen.AuthorityErr)
+		}
+		if _, err := os.Stat(c.DataDir); err == nil {
+			seen.Write, seen.WriteMost, seen.WriteErr = preflight.WriteTimes(c.DataDir)
+		}
+		lookAtMembers(ctx, members, &c, tls, &seen)
+		_ = operator.NameZone(ctx, &c) // else the names are not checked
+		lookUp(ctx, &c, nameserver, tls, &seen)
+		seen.AccessFix = operator.AccessHint(ctx, errors.Join(seen.ListErr, seen.LockErr), "", members...)
+		return preflight.Report(call.Out, preflight.Checks(&seen), call.JSON)
+	})
 	o.Add(cmd.Flags(), config.Usage{"etcd-dir", "directory that contains X.Y/etcd"}, config.Usage{"group", "auto-scaling group (default: that of a member's instance)"}, config.Usage{"archive", "location of the archive to check"},
-		joinUsage, peerPortUsage)
-	cmd.Flags().StringVar(&to, "to", "", "the minor to upgrade to")
-	addNameserver(cmd.Flags(), &nameserver)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON array")
+		migration.JoinUsage, migration.PeerPortUsage)
+	cmd.Flags().StringVar(&to, "to", "", "the `minor` version to upgrade to")
+	operator.AddNameserver(cmd.Flags(), &nameserver)
 	ca.Add(cmd.Flags())
 	return cmd
 }
 
-func look(ctx context.Context, endpoints []string, c *config.Config, tls *tls.Config, seen *preflight.Seen) {
+func preflightJoin(ctx context.Context, call *command.Call, o *operator.Flags, ca *operator.ExistingCA) error {
+	c, err := o.Config(call.Target)
+	if err != nil {
+		return err
+	}
+	if len(c.Join) == 0 {
+		return cli.UsageError(cli.WithHint(errors.New(`required flag "to" not set`), "use --to X.Y before an upgrade, or --join HOSTS before a migration"))
+	}
+	checks, err := migration.Check(ctx, call.Stack, &c, ca)
+	if err != nil {
+		return err
+	}
+	return preflight.Report(call.Out, checks, call.JSON)
+}
+
+func lookAtMembers(ctx context.Context, endpoints []string, c *config.Config, tls *tls.Config, seen *preflight.Seen) {
 	etcd, closeEtcd := connect.Etcd(tlsfiles.Fixed(tls))
 	defer closeEtcd()
 	direct := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: tls}} // without a proxy, like the daemon
@@ -123,7 +138,7 @@ func lookUp(ctx context.Context, c *config.Config, nameserver string, tls *tls.C
 		return
 	}
 	seen.Name = cluster + "." + c.HostedZone
-	if nameserver, seen.PublishedErr = nameserverOf(nameserver); seen.PublishedErr != nil {
+	if nameserver, seen.PublishedErr = operator.Nameserver(nameserver); seen.PublishedErr != nil {
 		return
 	}
 	watcher := clusterview.New(clusterview.Target{DNS: nameserver, Cluster: cluster, Zone: c.HostedZone, TLS: tls})
@@ -181,12 +196,12 @@ func trySigning(ctx context.Context, c *config.Config) error {
 	return connect.ExplainKey(err)
 }
 
-func tryArchive(ctx context.Context, location string) error {
-	store, err := connect.Archive(ctx, location)
+func tryArchive(ctx context.Context, c *config.Config) error {
+	store, err := connect.Archive(ctx, c.Archive, c.ArchiveKey)
 	if err != nil {
 		return err
 	}
-	return checkArchive(ctx, store)
+	return operator.CheckArchive(ctx, store)
 }
 
 // lookForServers finds the installed servers and their versions, like the daemon.
@@ -195,36 +210,4 @@ func lookForServers(c *config.Config, seen *preflight.Seen) {
 	if seen.Servers, seen.ServerErr = c.Servers(); seen.ServerErr == nil {
 		seen.Patches, _ = releases.Of(c.EtcdDir, seen.Servers)
 	}
-}
-
-// report prints the checks, and returns an error if one fails.
-func report(w io.Writer, checks []preflight.Check, asJSON bool) error {
-	failed := 0
-	for _, check := range checks {
-		if check.Status == preflight.Fail {
-			failed++
-		}
-	}
-	if asJSON {
-		text, err := json.MarshalIndent(checks, "", "  ")
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(w, "%s\n", text)
-	} else {
-		for _, check := range checks {
-			fmt.Fprintln(w, printable(check.String()))
-		}
-	}
-	if failed > 0 {
-		return errors.New(plural(failed, "check failed", "checks failed"))
-	}
-	return nil
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		many = one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }

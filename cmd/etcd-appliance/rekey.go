@@ -1,35 +1,21 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/tlschange"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
-	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/authority"
-	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// rekeyFlags are the flags of rekey.
-type rekeyFlags struct {
-	newKey   string
-	closeOld bool
-	changeFlags
-}
-
 func newRekeyCommand() *cobra.Command {
-	var f rekeyFlags
-	cmd := &cobra.Command{
+	var f tlschange.Flags
+	var newKey string
+	var closeOld bool
+	cmd := command.New(&cobra.Command{
 		Use:   "rekey",
 		Short: "rotate the CA key and invalidate all old certificates",
 		Long: `Rotate the CA key of an encrypted cluster without downtime, and wait for
@@ -47,217 +33,15 @@ Requires permissions to describe the group and its instances, tag the group and
 read the public keys, and kms:Sign unless it runs as root on an instance or
 through Systems Manager. If you interrupt the command, run it again to resume.
 With --cancel, the same command takes a step back that no member has begun.`,
-		Example: "  etcd-appliance rekey --stack releaseetcd --new-key 1234abcd-12ab-34cd-56ef-1234567890ab\n" +
-			"  etcd-appliance rekey --stack releaseetcd --new-key 1234abcd-12ab-34cd-56ef-1234567890ab --close-old",
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.start(cmd, f.check, f.run) },
-	}
-	f.addFlags(cmd.Flags())
+		Example: "  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab\n" +
+			"  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab --close-old",
+	}, command.Is{Runs: command.InNetwork, As: command.Observer, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
+		return f.Rekey(ctx, c, newKey, closeOld)
+	})
+	flags := cmd.Flags()
+	config.AddSetting(flags, "new-key", &newKey, "", config.Optional(config.ParseKey)).Usage = "alias, ARN or ID of the new KMS `key`"
+	flags.BoolVar(&closeOld, "close-old", false, "reject certificates signed by the old key")
+	cli.Public.Set(flags, "new-key")
+	f.Add(flags)
 	return cmd
-}
-
-func (f *rekeyFlags) addFlags(flags *pflag.FlagSet) {
-	flags.SortFlags = false
-	config.AddSetting(flags, "new-key", &f.newKey, "", config.Optional(config.ParseKey)).Usage = "alias, ARN or ID of the new KMS key"
-	flags.BoolVar(&f.closeOld, "close-old", false, "reject certificates signed by the old key")
-	f.changeFlags.addFlags(flags)
-}
-
-func (f *rekeyFlags) check(c *config.Config) error {
-	switch {
-	case f.newKey == "":
-		return cli.WithHint(errors.New("no new key specified"), "specify it with --new-key; docs/identity.md explains how to create it")
-	case !c.HasAuthority():
-		return cli.WithHint(errors.New("no current key specified"), "specify it with --authority-key; to encrypt a cluster that has none, use etcd-appliance secure")
-	}
-	return nil
-}
-
-func (f *rekeyFlags) run(ctx context.Context, c *config.Config, in io.Reader, out io.Writer) error {
-	r := rekeyer{alias: "ALIAS"}
-	if name := c.TLS.SigningKey(); strings.HasPrefix(name, "alias/") {
-		r.alias = name
-	}
-	var err error
-	if r.fresh, err = connect.Key(ctx, f.newKey); err != nil {
-		return err
-	}
-	with := *c // the members may not know the new key yet
-	if f.closeOld {
-		with.TLS.AuthorityKey = f.newKey
-	} else if r.old, err = otherKey(ctx, c, r.fresh); err != nil {
-		return err
-	}
-	end, err := r.begin(ctx, &with, &f.changeFlags, true, out)
-	if err != nil {
-		return err
-	}
-	defer end()
-	if r.inspect = r.trustOf; f.query != "" {
-		return r.respond(ctx, f.query)
-	}
-	if f.cancel {
-		return r.cancel(ctx, c, f.closeOld)
-	}
-	if r.wanted, err = r.groups.Capacity(ctx); err != nil {
-		return fmt.Errorf("read the size of the group: %w", err)
-	}
-	return r.run(ctx, f.closeOld, f.yes, in)
-}
-
-// otherKey returns the key of the configuration that is not the new one; nil if there is none. On an instance the configuration may have both.
-func otherKey(ctx context.Context, c *config.Config, fresh *authority.Key) (*authority.Key, error) {
-	for name := range strings.FieldsSeq(c.TLS.AuthorityKey) {
-		if key, err := connect.Key(ctx, name); err != nil || key.Trust() != fresh.Trust() {
-			return key, err
-		}
-	}
-	return nil, nil
-}
-
-// rekeyer changes the authority key of a cluster.
-type rekeyer struct {
-	change
-	old, fresh *authority.Key // old is nil if only the new one is known, or needed
-	alias      string         // by which the old key is known
-
-	wanted int // how many instances the groups want
-}
-
-// trustOf asks a member which keys it trusts.
-func (r *rekeyer) trustOf(ctx context.Context, m *states.Member) string {
-	if !m.Started() {
-		return ""
-	}
-	status, err := r.etcd.Status(ctx, m.ClientURL)
-	if err != nil {
-		return ""
-	}
-	m.Trust = status.Trust
-	return describeTrust(m.Trust)
-}
-
-func describeTrust(keys states.Trust) string {
-	if keys == "" {
-		return "no authority key"
-	}
-	return "authority key " + strings.ReplaceAll(string(keys), " ", " and ")
-}
-
-// cancel takes back the step that the command line names.
-func (r *rekeyer) cancel(ctx context.Context, c *config.Config, closeOld bool) (err error) {
-	if r.old, err = otherKey(ctx, c, r.fresh); r.old == nil {
-		return cmp.Or(err, cli.WithHint(errors.New("the old key is unknown"), "specify it with --authority-key"))
-	}
-	before := r.old.Trust()
-	if closeOld {
-		before = r.fresh.Trust() + " " + before
-	}
-	return r.takeBack(ctx, describeTrust(before), map[string]string{effects.KeyTag: r.names(before)})
-}
-
-// hasAll reports whether a member list is as long as the groups want. A member that was started with
-// --force-new-cluster lists only itself, and the next step would lock out the others, whose keys it does not show.
-func (r *rekeyer) hasAll(members []states.Member) bool { return len(members) >= r.wanted }
-
-// awaitMembers returns the member list, once it is complete.
-func (r *rekeyer) awaitMembers(ctx context.Context) ([]states.Member, error) {
-	members, err := r.look(ctx)
-	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("read the member list: %w", err), "specify a running member with --endpoints")
-	}
-	if r.hasAll(members) {
-		return members, nil
-	}
-	fmt.Fprintf(r.out, "Waiting for the cluster to reach the desired capacity of %d members.\n", r.wanted)
-	err = r.apply(ctx, nil, func(now []states.Member) bool { members = now; return r.hasAll(now) })
-	return members, err
-}
-
-func (r *rekeyer) run(ctx context.Context, closeOld, yes bool, in io.Reader) error {
-	members, err := r.awaitMembers(ctx)
-	if err != nil {
-		return err
-	}
-	// Members show their keys in the TLS handshake of their client URL. Without it, each would wait for the others.
-	if slices.ContainsFunc(members, func(m states.Member) bool { return strings.HasPrefix(m.ClientURL, "http://") }) {
-		return cli.WithHint(errors.New("the key cannot be rotated while members accept plain HTTP"), "run etcd-appliance secure --close-http first")
-	}
-	only := r.fresh.Trust()
-	renewed := !slices.ContainsFunc(members, func(m states.Member) bool { return !strings.HasPrefix(string(m.Trust), string(only)) })
-	steps := []states.Trust{only}
-	switch {
-	case allTrust(members, only):
-		r.finished()
-		return nil
-	case closeOld && !renewed:
-		return cli.WithHint(errors.New("some members do not have certificates from the new key yet"), "run this command without --close-old first")
-	case closeOld:
-	case renewed:
-		r.explain()
-		return nil
-	case r.old == nil:
-		return cli.WithHint(errors.New("the new key is the same as the current one, but some members do not use it"), "specify the current key with --authority-key")
-	default:
-		steps = []states.Trust{r.old.Trust() + " " + only, only + " " + r.old.Trust()}
-	}
-	if !yes && !r.confirmed(ctx, r.plan(len(members), closeOld), in) {
-		return errCanceled
-	}
-	for i, step := range steps {
-		if allTrust(members, steps[i:]...) {
-			continue // an earlier run has done it
-		}
-		done := func(now []states.Member) bool { members = now; return allTrust(now, step) && r.hasAll(now) }
-		if err := r.apply(ctx, map[string]string{effects.KeyTag: r.names(step)}, done); err != nil {
-			return err
-		}
-	}
-	if closeOld {
-		r.finished()
-	} else {
-		r.explain()
-	}
-	return nil
-}
-
-// explain says what is left to do before the old key can be closed.
-func (r *rekeyer) explain() {
-	fmt.Fprintf(r.out, `Every member has certificates from the new key, and still accepts the old ones. Next steps:
-1. Point the alias of the key to the new one:
-   aws kms update-alias --alias-name %s --target-key-id %s
-   With a template, also set AuthorityKeyArn (Terraform: authority_key_arn), or it keeps the old key.
-2. Renew the certificates of your clients. Restart those that read ca.pem only at startup, such as kube-apiserver.
-3. Run this command again with --close-old.
-`, r.alias, r.fresh.ID())
-}
-
-func (r *rekeyer) finished() {
-	fmt.Fprintln(r.out, "The members accept only certificates from the new key. You can schedule the old key for deletion.")
-}
-
-// plan says what will happen.
-func (r *rekeyer) plan(members int, closeOld bool) string {
-	if closeOld {
-		return fmt.Sprintf("Each of the %d members restarts once, one at a time, leader last. Clients with certificates from the old key lose access.", members)
-	}
-	return fmt.Sprintf("Each of the %d members restarts twice, one at a time, leader last. Clients are not affected.", members)
-}
-
-// names returns the IDs of the keys for the tag of the group. An alias may lead to another key one day.
-func (r *rekeyer) names(keys states.Trust) string {
-	var names []string
-	for key := range strings.FieldsSeq(string(keys)) {
-		name := r.fresh.ID()
-		if states.Trust(key) != r.fresh.Trust() {
-			name = r.old.ID()
-		}
-		names = append(names, name)
-	}
-	return strings.Join(names, " ")
-}
-
-// allTrust reports whether each member trusts one of these sets of keys.
-func allTrust(members []states.Member, sets ...states.Trust) bool {
-	return !slices.ContainsFunc(members, func(m states.Member) bool { return !slices.Contains(sets, m.Trust) })
 }

@@ -1,23 +1,19 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/miekg/dns"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/roll"
@@ -34,19 +30,16 @@ import (
 
 // rollFlags are the flags of roll. The settings of the daemons identify the cluster.
 type rollFlags struct {
-	to           states.MinorVersion
-	replace, yes bool
-	cancel       bool
-	nameserver   string
-	also         []string // groups in other regions, as region=name
-	stepTimeout  time.Duration
-	daemon       config.Loader
-	observing
+	to              states.MinorVersion
+	replace, cancel bool
+	nameserver      string
+	also            []string // groups in other regions, as region=name
+	stepTimeout     time.Duration
 }
 
 func newRollCommand() *cobra.Command {
 	var f rollFlags
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "roll",
 		Short: "perform a rolling upgrade to another etcd minor version",
 		Long: `Upgrade every member to another etcd minor version, and wait until the cluster
@@ -65,26 +58,16 @@ is upgraded. To resume with --replace, run the same command again.
 
 Requires permissions to describe the group and its instances, to tag the group
 or terminate its instances, and to read the --bucket, if any. Without --stack,
-the hosted zone must be resolvable and the client ports reachable. On a cluster
-instance, only --to is required.`,
-		Example: "  etcd-appliance roll --to 3.7\n" +
-			"  etcd-appliance roll --stack releaseetcd --to 3.7\n" +
-			"  etcd-appliance roll --stack releaseetcd --to 3.7 --replace",
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := f.cluster(cmd.Context(), cmd.Flags())
-			if err != nil {
-				return cli.UsageError(err)
+the hosted zone must be resolvable and the client ports reachable.`,
+		Example: "  etcd-appliance roll prod --to 3.7\n  etcd-appliance roll prod --to 3.7 --replace",
+	}, command.Is{
+		Runs: command.InNetwork, As: command.Observer, Changes: command.AfterPrompt, Prints: command.Data,
+		When: func(_ *command.Call, is *command.Is) {
+			if !f.replace { // the instance role may set the version tag
+				is.As = command.Instance
 			}
-			if to := flagOf(cmd, "to"); strings.Count(to, ".") > 1 {
-				cmd.PrintErrf("warning: --to %s means %s, with the patch that is installed\n", to, f.to)
-			}
-			if err := f.findObserver(cmd); err != nil {
-				return err
-			}
-			return f.run(cmd.Context(), &c, cmd.InOrStdin(), cmd.OutOrStdout())
 		},
-	}
+	}, f.run)
 	f.addFlags(cmd.Flags())
 	_ = cmd.MarkFlagRequired("to")
 	cmd.MarkFlagsMutuallyExclusive("replace", "cancel")
@@ -92,11 +75,11 @@ instance, only --to is required.`,
 }
 
 func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
-	flags.SortFlags = false
-	config.AddSetting(flags, "to", &f.to, "", config.Optional(config.ParseMinor)).Usage = "minor version to upgrade to, such as 3.7"
+	config.AddSetting(flags, "to", &f.to, "", config.Optional(config.ParseMinor)).Usage = "minor `version` to upgrade to, such as 3.7"
 	flags.BoolVar(&f.replace, "replace", false, "replace the instances instead of upgrading in place")
-	addCancel(flags, &f.cancel)
-	f.daemon.AddSettings(flags, []config.Usage{
+	cli.Public.Set(flags, "to")
+	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
+	config.AddSettings(flags, []config.Usage{
 		{"group", "auto-scaling group name (default: this instance's)"},
 		{"hosted-zone", "name of the hosted zone with the cluster's DNS records"},
 		{"bucket", "S3 bucket for the claim (default: the hosted zone)"},
@@ -110,37 +93,28 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 		{"trusted-ca-file", "CA bundle for verifying the members (default: no TLS)"},
 		{"tls-server-name", "name to verify in server certificates"},
 		{"config", "the daemon's configuration file"},
-	})
-	operator.AddAlso(flags, &f.also)
-	addNameserver(flags, &f.nameserver)
-	config.DurationVar(flags, &f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
-	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	f.addQueryFlag(flags)
+	}...)
+	operator.AddNameserver(flags, &f.nameserver)
 }
 
-// cluster returns the settings that identify the cluster, from the flags and the configuration of this instance's daemon.
-func (f *rollFlags) cluster(ctx context.Context, flags *pflag.FlagSet) (config.Config, error) {
-	c, err := f.daemon.Read(flags)
-	if err == nil {
-		err = operator.FindGroup(ctx, &c)
-	}
-	if err == nil {
-		err = operator.NameZone(ctx, &c)
-	}
-	switch {
-	case err != nil:
+// rolledCluster returns the settings that identify the cluster.
+func rolledCluster(ctx context.Context, t *operator.Target) (config.Config, error) {
+	c, err := t.GroupConfig(ctx)
+	if err != nil {
 		return c, err
-	case c.Group == "":
-		return c, cli.WithHint(errors.New("no auto-scaling group specified"), "specify it with --group, or the cluster with --stack")
-	case c.HostedZone == "" && c.Bucket == "":
-		return c, cli.WithHint(errors.New("no hosted zone or bucket specified"), "specify the one that holds the cluster's claim with --hosted-zone or --bucket")
+	}
+	if err = operator.NameZone(ctx, &c); err == nil && c.HostedZone == "" && c.Bucket == "" {
+		err = cli.WithHint(errors.New("no hosted zone or bucket specified"), "specify the one that holds the cluster's claim with --hosted-zone or --bucket")
+	}
+	if err != nil {
+		return c, cli.UsageError(err)
 	}
 	return c, nil
 }
 
 // connect lets a roll reach the members from this machine, until the caller calls end.
 func (f *rollFlags) connect(ctx context.Context, c *config.Config, groups operator.Groups, o *roll.Options, out io.Writer) (end func(), err error) {
-	nameserver, err := nameserverOf(f.nameserver)
+	nameserver, err := operator.Nameserver(f.nameserver)
 	if err != nil && c.HostedZone != "" {
 		return nil, cli.WithHint(err, "specify one with --nameserver")
 	}
@@ -167,25 +141,36 @@ func (f *rollFlags) connect(ctx context.Context, c *config.Config, groups operat
 	return func() { closeEtcd(); watcher.Close() }, nil
 }
 
-func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out io.Writer) error {
+func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
+	c, err := rolledCluster(ctx, call.Target)
+	if err != nil {
+		return err
+	}
+	if to := call.Flag("to"); strings.Count(to, ".") > 1 {
+		call.Note("warning: --to %s means %s, with the patch that is installed", to, f.to)
+	}
+	out := call.Out
 	groups, err := operator.OpenGroups(ctx, c.Group, f.also)
 	if err != nil {
 		return err
 	}
 	o := roll.Options{
 		To: f.to, Replace: f.replace, StepTimeout: f.stepTimeout, Pause: 500 * time.Millisecond,
-		Observer: f.observer, Show: roll.Lines(out), Terminate: groups.Terminate,
-		Daemons: rollout.Daemons(c, groups, f.observer == nil), Say: func(line string) { fmt.Fprintln(out, cli.Printable(line)) },
+		Observer: call.Observer, Show: roll.Lines(out), Terminate: groups.Terminate,
+		Daemons: rollout.Daemons(&c, groups, call.Observer == nil), Say: func(line string) { fmt.Fprintln(out, cli.Printable(line)) },
 	}
-	if f.observer == nil {
-		end, err := f.connect(ctx, c, groups, &o, out)
+	if call.Observer == nil {
+		end, err := f.connect(ctx, &c, groups, &o, out)
 		if err != nil {
 			return cli.UsageError(err)
 		}
 		defer end()
 	}
-	if f.query != "" {
-		return roll.Respond(ctx, &o, out, f.query)
+	if call.Query != "" {
+		return roll.Respond(ctx, &o, out, call.Query)
+	}
+	if f.cancel && call.StopsAt("The group's tag is set back to the version that all members run.") {
+		return nil
 	}
 	if f.cancel {
 		running, err := roll.TakeBack(ctx, o)
@@ -197,10 +182,10 @@ func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out
 	if err := f.check(ctx, groups, &o); err != nil {
 		return err
 	}
-	if !f.yes && !operator.ConfirmUntil(ctx, bufio.NewScanner(in), out, f.question(c.Group)) {
-		return errCanceled
+	if plan := f.plan(c.Group); call.StopsAt(plan+".") || !call.Confirm(ctx, plan+"?") {
+		return operator.ErrCanceled
 	}
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) && os.Getenv("TERM") != "dumb" {
+	if operator.IsTerminal(out) {
 		o.Show, o.Say = roll.Table(out, f.to)
 	}
 	begun := time.Now()
@@ -211,7 +196,7 @@ func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out
 		return cli.WithHint(errors.New("interrupted: the daemons finish the step that they have started"), "to continue, run the same command again")
 	case err != nil:
 		var urls []string
-		if f.observer == nil {
+		if call.Observer == nil {
 			for _, i := range o.Look(ctx).InService() {
 				urls = append(urls, i.Etcd.URL)
 			}
@@ -222,13 +207,13 @@ func (f *rollFlags) run(ctx context.Context, c *config.Config, in io.Reader, out
 	return nil
 }
 
-// question says what a roll does, because it restarts servers or terminates instances.
-func (f *rollFlags) question(group string) string {
+// plan says what a roll does, because it restarts servers or terminates instances.
+func (f *rollFlags) plan(group string) string {
 	how := "in place, one member at a time"
 	if f.replace {
 		how = "by terminating its instances one at a time"
 	}
-	return fmt.Sprintf("Upgrade the group %s to etcd %s %s?", group, f.to, how)
+	return fmt.Sprintf("Upgrade the group %s to etcd %s %s", group, f.to, how)
 }
 
 // check checks the groups before the operator is asked for confirmation. Each must exist. With
@@ -258,28 +243,6 @@ func (f *rollFlags) check(ctx context.Context, groups operator.Groups, o *roll.O
 		return nil
 	}
 	return roll.CheckInstalled(ctx, o)
-}
-
-func addNameserver(flags *pflag.FlagSet, value *string) {
-	flags.StringVar(value, "nameserver", "", "name server for the DNS records, as HOST or HOST:PORT (default: from /etc/resolv.conf)")
-}
-
-// nameserverOf returns the host and port of a name server, by default that of the system.
-func nameserverOf(given string) (string, error) {
-	if given == "" {
-		found, err := dns.ClientConfigFromFile("/etc/resolv.conf")
-		if err != nil {
-			return "", fmt.Errorf("find the system name server: %w", err)
-		}
-		if len(found.Servers) == 0 {
-			return "", errors.New("/etc/resolv.conf does not contain a name server")
-		}
-		return net.JoinHostPort(found.Servers[0], found.Port), nil
-	}
-	if _, _, err := net.SplitHostPort(given); err == nil {
-		return given, nil
-	}
-	return net.JoinHostPort(given, "53"), nil
 }
 
 // locksOf returns a function that reads the upgrade lock and the halt of an upgrade.

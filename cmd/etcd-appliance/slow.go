@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/slow"
@@ -24,46 +25,47 @@ import (
 func newSlowCommand() *cobra.Command {
 	var o operator.Flags
 	measure := 10 * time.Second
-	cmd := &cobra.Command{
+	cmd := command.New(&cobra.Command{
 		Use:   "slow",
 		Short: "diagnose high latency",
 		Long: `Sample the metrics of all members and list the causes of latency, most likely
 first: disks, the network, large requests, defragmentation and, on an instance,
 its CPU. The command is read-only. Run it while the cluster is slow.`,
-		Example: "  etcd-appliance slow\n  etcd-appliance slow --endpoints http://10.0.0.11:2379 --for 1m",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if measure < time.Second {
-				return cli.UsageError(cli.WithHint(fmt.Errorf("--for %s is too short", measure), "measure for at least 1s"))
-			}
-			tls, endpoints, err := o.Connect(cmd.Context(), cmd.Flags())
-			if err != nil {
-				return err
-			}
-			etcd, closeEtcd := connect.Etcd(tlsfiles.Fixed(tls))
-			defer closeEtcd()
-			list, err := etcd.Members(cmd.Context(), endpoints)
-			if err != nil {
-				return cli.WithHint(fmt.Errorf("read the member list: %w", err), operator.AccessHint(cmd.Context(), err, "specify a running member with --endpoints", endpoints...))
-			}
-			leader := uint64(0)
-			for _, m := range list.Members {
-				if s, err := etcd.Status(cmd.Context(), m.ClientURL); err == nil && s.Leader != 0 {
-					leader = s.Leader
-					break
-				}
-			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "measuring the %d members of cluster %x for %s\n", len(list.Members), list.ClusterID, measure)
-			metrics := etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(tls), Attempt: 3 * time.Second})
-			defer metrics.Close()
-			members, host := measureAll(cmd.Context(), metrics.Metrics, list.Members, leader, measure)
-			if cmd.Context().Err() != nil {
-				return cmd.Context().Err()
-			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), slow.Text(members, host))
+		Example: "  etcd-appliance slow prod --for 1m",
+	}, command.Is{Runs: command.InNetwork, As: command.Instance}, func(ctx context.Context, c *command.Call) error {
+		if measure < time.Second {
+			return cli.UsageError(cli.WithHint(fmt.Errorf("--for %s is too short", measure), "measure for at least 1s"))
+		}
+		to, err := o.Connect(ctx, c.Target)
+		if err != nil {
 			return err
-		},
-	}
+		}
+		defer to.Close()
+		tls, endpoints := to.TLS, to.Endpoints
+		etcd, closeEtcd := connect.Etcd(tlsfiles.Fixed(tls))
+		defer closeEtcd()
+		list, err := etcd.Members(ctx, endpoints)
+		if err != nil {
+			return cli.WithHint(fmt.Errorf("read the member list: %w", err), operator.AccessHint(ctx, err, "specify a running member with --endpoints", endpoints...))
+		}
+		leader := uint64(0)
+		for _, m := range list.Members {
+			if s, err := etcd.Status(ctx, m.ClientURL); err == nil && s.Leader != 0 {
+				leader = s.Leader
+				break
+			}
+		}
+		fmt.Fprintf(c.Err, "measuring the %d members of cluster %x for %s\n", len(list.Members), list.ClusterID, measure)
+		operator.WaitsFor(ctx, "the end of the measurement")
+		metrics := etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(tls), Attempt: 3 * time.Second})
+		defer metrics.Close()
+		members, host := measureAll(ctx, metrics.Metrics, list.Members, leader, measure)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		_, err = fmt.Fprint(c.Out, slow.Text(members, host))
+		return err
+	})
 	o.Add(cmd.Flags())
 	config.DurationVar(cmd.Flags(), &measure, "for", measure, "how long to measure")
 	return cmd

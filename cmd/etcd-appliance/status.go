@@ -2,91 +2,81 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
 // watchStatusEvery is the refresh interval of --watch.
 const watchStatusEvery = 2 * time.Second
 
-// newStatusCommand shows the state of a cluster from one of its instances.
 func newStatusCommand() *cobra.Command {
-	var watch, asJSON, live bool
-	var daemon config.Loader
-	cmd := &cobra.Command{
+	var watch, live bool
+	cmd := command.New(&cobra.Command{
 		Use:   "status",
-		Short: "show the state of the cluster",
-		Long: `Show the members, the group, the upgrade lock, DNS and the local daemon's recent
-decisions. The command also queries the other daemons if they are reachable (by
-default they listen only on loopback), and any member whose health is unknown.
-It is read-only.
+		Short: "show the state of a cluster, and what to do about a problem",
+		Long: `Show the members, the group, the upgrade lock, DNS and a daemon's recent decisions,
+as last sent to CloudWatch. This requires no network access to the instances.
 
-With --stack, show the status last sent to CloudWatch, and its age. This
-requires no network access to the instances.
+On an instance, or with --instance, ask its daemon. The command then also queries
+the other daemons if they are reachable, and any member whose health is unknown.
 
 The exit code is 1 if the cluster has a problem or the daemon does not respond.`,
-		Example: "  etcd-appliance status --stack releaseetcd --watch\n  etcd-appliance status --json --status-address 10.0.0.11:2381",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := daemon.Read(cmd.Flags())
-			if err != nil {
-				return cli.UsageError(err)
-			}
-			show := showStatus
-			if watch {
-				show = watchStatus
-			}
-			if operator.Remote() != nil && !live {
-				return show(cmd.Context(), remoteSurvey(&c), cmd.OutOrStdout(), asJSON)
-			}
-			address, err := operator.StatusAddress(&c)
-			if err != nil {
+		Example: "  etcd-appliance status prod --watch",
+	}, command.Is{
+		Runs: command.InCloudWatch, As: command.Instance, Prints: command.Data, Lists: true,
+		When: func(_ *command.Call, is *command.Is) { is.Endless = watch },
+	}, func(ctx context.Context, c *command.Call) error {
+		settings, err := c.Config()
+		if err != nil {
+			return err
+		}
+		if live {
+			return askAlive(ctx, &settings)
+		}
+		survey := look.InCloudWatch(c.Stack, &settings)
+		if c.Stack == nil {
+			var end func()
+			if survey, end, err = look.OfDaemon(ctx, &settings); err != nil {
 				return err
 			}
-			if live {
-				return askAlive(cmd.Context(), address)
-			}
-			tls, err := operator.ClientTLS(cmd.Context(), &c)
-			if err != nil {
-				return cli.UsageError(err)
-			}
-			etcd, closeEtcd := connect.Etcd(tlsfiles.Fixed(tls))
-			defer closeEtcd()
-			s := &status.Surveyor{
-				Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, // without a proxy
-				Etcd:   etcd, Limit: 2 * time.Second,
-			}
-			return show(cmd.Context(), localSurvey(s, address), cmd.OutOrStdout(), asJSON)
-		},
-	}
-	daemon.AddSettings(cmd.Flags(), []config.Usage{
-		{"config", "the daemon's configuration file"}, {"status-address", "address of the status endpoint (default: the daemon's setting)"},
+			defer end()
+		}
+		if watch {
+			return watchStatus(ctx, c, survey)
+		}
+		return showStatus(ctx, c, survey)
 	})
-	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every 2 s until Ctrl-C")
-	cmd.Flags().BoolVar(&live, "live", false, "only set the exit code: 0 if the daemon's control loop is running (for container health checks)")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object per refresh")
+	flags := cmd.Flags()
+	flags.BoolVar(&watch, "watch", false, "refresh every 2 s until Ctrl-C")
+	flags.BoolVar(&live, "live", false, "only set the exit code: 0 if the daemon's control loop is running (for container health checks)")
+	for _, mark := range []cli.Mark{cli.Manual, cli.NamesCluster, cli.NeedsNoAWS} {
+		mark.Set(flags, "live")
+	}
+	config.AddSettings(flags, config.Usage{"config", "the daemon's configuration file"},
+		config.Usage{"status-address", "address of the status endpoint (default: the daemon's setting)"})
 	cmd.MarkFlagsMutuallyExclusive("live", "watch")
 	cmd.MarkFlagsMutuallyExclusive("live", "json")
 	return cmd
 }
 
 // askAlive requests /healthz, which depends only on the daemon: a container must not be stopped because its cluster is unhealthy.
-func askAlive(ctx context.Context, address string) error {
+func askAlive(ctx context.Context, c *config.Config) error {
+	address, err := operator.StatusAddress(c)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/healthz", nil)
@@ -106,46 +96,12 @@ func askAlive(ctx context.Context, address string) error {
 
 var errNotHealthy = errors.New("the cluster is not healthy")
 
-// surveyor reads the state of the cluster.
-type surveyor func(context.Context) (*status.Survey, error)
-
-func localSurvey(s *status.Surveyor, address string) surveyor {
-	return func(ctx context.Context) (*status.Survey, error) {
-		v, err := s.Survey(ctx, address)
-		if err != nil {
-			return nil, cli.WithHint(fmt.Errorf("cannot read the status of the daemon at %s: %w", address, err),
-				"check that it is running (systemctl status etcd-appliance), or specify another address with --status-address; on other machines use --stack")
-		}
-		return v, nil
-	}
-}
-
-func remoteSurvey(c *config.Config) surveyor {
-	return func(ctx context.Context) (*status.Survey, error) {
-		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-		defer cancel()
-		group, err := openLogGroup(ctx, c)
-		if err != nil {
-			return nil, explainLog(err)
-		}
-		sent, err := group.Statuses(ctx)
-		if err != nil {
-			return nil, explainLog(err)
-		}
-		stack := operator.Remote()
-		if err := stack.Refresh(ctx); err != nil {
-			return nil, err
-		}
-		return status.Remote(sent, stack.Runs, time.Now()), nil
-	}
-}
-
-func showStatus(ctx context.Context, survey surveyor, out io.Writer, asJSON bool) error {
+func showStatus(ctx context.Context, c *command.Call, survey look.Surveyor) error {
 	v, err := survey(ctx)
 	if err != nil {
 		return err
 	}
-	if err := printStatus(out, v, asJSON); err != nil {
+	if err := printStatus(c, v); err != nil {
 		return err
 	}
 	if !v.Healthy {
@@ -154,22 +110,21 @@ func showStatus(ctx context.Context, survey surveyor, out io.Writer, asJSON bool
 	return nil
 }
 
-func printStatus(out io.Writer, v *status.Survey, asJSON bool) error {
-	if !asJSON {
-		_, err := io.WriteString(out, v.Screen(time.Now()))
-		return err
+func printStatus(c *command.Call, v *status.Survey) error {
+	if remedy := v.Verdict.Remedy; remedy != nil && c.Stack != nil {
+		remedy.Text = c.Complete(remedy.Elsewhere())
 	}
-	text, err := json.MarshalIndent(v, "", "  ")
-	if err == nil {
-		_, err = fmt.Fprintf(out, "%s\n", text)
+	if c.JSON {
+		return c.PrintJSON(v)
 	}
+	_, err := io.WriteString(c.Out, c.Complete(v.Screen(time.Now())))
 	return err
 }
 
 // watchStatus refreshes the status until Ctrl-C, and then returns nil. It also continues while the daemon does not respond.
-func watchStatus(ctx context.Context, survey surveyor, out io.Writer, asJSON bool) error {
+func watchStatus(ctx context.Context, c *command.Call, survey look.Surveyor) error {
 	clear := ""
-	if file, ok := out.(*os.File); ok && !asJSON && term.IsTerminal(int(file.Fd())) {
+	if !c.JSON && operator.IsTerminal(c.Out) {
 		clear = "\x1b[H\x1b[2J"
 	}
 	ticks := time.NewTicker(watchStatusEvery)
@@ -179,12 +134,12 @@ func watchStatus(ctx context.Context, survey surveyor, out io.Writer, asJSON boo
 		if ctx.Err() != nil {
 			return nil
 		}
-		fmt.Fprint(out, clear)
+		fmt.Fprint(c.Out, clear)
 		switch {
 		case err != nil:
-			fmt.Fprintln(out, err)
+			fmt.Fprintln(c.Out, err)
 		default:
-			if err := printStatus(out, v, asJSON); err != nil {
+			if err := printStatus(c, v); err != nil {
 				return err
 			}
 		}

@@ -26,10 +26,10 @@ func newTemplateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "template",
 		Short: "print templates: CloudFormation, Terraform, IAM, systemd and more",
-		Long: `Print a deployment template, filled in from the flags. See docs/install.md for
+		Long: `Print a deployment template, filled in from the flags. See docs/README.md for
 how to use each template.`,
 		Example: "  etcd-appliance template cloudformation -o etcd-cluster.yaml\n" +
-			"  etcd-appliance template iam-policy --cluster-name releaseetcd --hosted-zone elephant.example.org",
+			"  etcd-appliance template iam-policy --cluster-name prod --hosted-zone etcd-prod.internal",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, c := range cmd.Commands() {
@@ -137,7 +137,7 @@ func policyFlags(fs *pflag.FlagSet, v *templates.Values) {
 func operatorFlags(v *templates.Values) func(*pflag.FlagSet, *templates.Values) {
 	return func(fs *pflag.FlagSet, _ *templates.Values) {
 		templateFlag(fs, &v.ClusterName, "cluster-name", "prod", "name of the cluster and its stack", config.ParseClusterName)
-		templateFlag(fs, &v.HostedZone, "hosted-zone", "", "name of the private hosted zone (default: that of create)", config.Optional(parseZoneName))
+		templateFlag(fs, &v.HostedZone, "hosted-zone", "", "name of the private hosted zone (default: as in create)", config.Optional(parseZoneName))
 		templateFlag(fs, &v.ArchiveURL, "archive", "", "S3 location of the archive (default: the stack's own bucket)", config.Optional(config.ParseArchive))
 		config.AddSetting(fs, "group", &v.Group, "", config.Optional(parseGroup)).Usage = "auto-scaling group name (default: the stack's)"
 		arnFlags(fs, v)

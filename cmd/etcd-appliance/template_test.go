@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -219,11 +220,11 @@ func TestTemplate_StackHasReleaseArchiveAndKey(t *testing.T) {
 		t.Errorf("the key %q: %v", c.TLS.AuthorityKey, err)
 	}
 	location := valueOf("ETCD_APPLIANCE_ARCHIVE")
-	store, err := connect.Archive(t.Context(), location)
+	store, err := connect.Archive(t.Context(), location, "")
 	if err != nil {
 		t.Fatalf("%q: %v", location, err)
 	}
-	if err := checkArchive(t.Context(), store); err != nil {
+	if err := operator.CheckArchive(t.Context(), store); err != nil {
 		t.Errorf("%s: %v", location, err)
 	}
 }

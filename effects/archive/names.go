@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"encoding/hex"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +25,14 @@ func IsObject(name string) bool {
 		return parts[0]+"/" == noticesDir && (isNote || isCopy) || parts[0]+"/" == copiesDir && isCopy
 	case 3:
 		isHistory := slices.Contains([]string{keptDir, hourlyDir, eventsDir, verifiedDir}, parts[0]+"/")
-		return isHistory && isFolder(parts[1]) || parts[0] == "trust" && strings.HasSuffix(name, ".json")
+		return isHistory && isFolder(parts[1]) || strings.HasPrefix(name, uploadsDir) || parts[0] == "trust" && strings.HasSuffix(name, ".json")
 	}
 	return false
 }
+
+// uploadsDir is below [hourlyDir], so that the bucket's rule for that deletes an upload after a week.
+const uploadsDir = hourlyDir + "uploaded/"
+
+// UploadName returns the name under which an operator stores a snapshot file with this checksum, for
+// an instance to restore it.
+func UploadName(checksum []byte) string { return uploadsDir + hex.EncodeToString(checksum) }

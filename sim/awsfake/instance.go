@@ -53,6 +53,8 @@ type Instance struct {
 	servesAt time.Time // since when it is in service
 	outgoing bool      // it will be replaced, and serves until then
 
+	console string // what it has written to its serial console
+
 	forgotten bool // by EC2, while its group still waits for a hook
 }
 

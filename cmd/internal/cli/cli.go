@@ -36,19 +36,19 @@ func Main(root *cobra.Command) {
 // The help lists commands in the order in which new users need them.
 func init() { cobra.EnableCommandSorting = false }
 
-// Run runs a program and returns its exit code. A PersistentPreRun of the root runs before every valid command.
+// Run runs a program and returns its exit code. A PersistentPreRunE of the root runs before every valid command.
 func Run(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	reached := false // whether the command itself started; errors before that are mistakes in the command line
+	prepare := root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		// Cobra would check these after this hook.
 		if err := errors.Join(cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups()); err != nil {
 			return err
 		}
-		reached = true
-		if root.PersistentPreRun != nil {
-			root.PersistentPreRun(cmd, args)
+		if reached = true; prepare == nil {
+			return nil
 		}
-		return nil
+		return prepare(cmd, args)
 	}
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -85,6 +85,9 @@ func longFlags(root *cobra.Command, args []string) []string {
 	cmd, _, err := root.Find(args)
 	if err != nil {
 		cmd = root // it reports the error
+	}
+	if cmd.DisableFlagParsing { // its words are for another program
+		return args
 	}
 	long := slices.Clone(args)
 	for i := 0; i < len(long) && long[i] != "--"; i++ {

@@ -18,7 +18,7 @@ const (
 )
 
 // NameValue sets what stands for the value of a flag in the help.
-func NameValue(f *pflag.Flag, name string) { f.Annotations = map[string][]string{placeholder: {name}} }
+func NameValue(f *pflag.Flag, name string) { annotate(f, placeholder, name) }
 
 // AddTask adds commands that the help lists under a title.
 func AddTask(root *cobra.Command, title string, commands ...*cobra.Command) {
@@ -36,8 +36,21 @@ func printCommands(w io.Writer, root *cobra.Command) {
 
 func printHelp(w io.Writer, cmd *cobra.Command) {
 	fmt.Fprintf(w, "%s\n\nUsage: %s\n", strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)), cmd.UseLine())
+	flags := map[Mark]string{}
+	for _, set := range []*pflag.FlagSet{cmd.LocalFlags(), cmd.InheritedFlags()} {
+		set.VisitAll(func(f *pflag.Flag) {
+			section := Mark("")
+			for _, m := range []Mark{Common, Manual} {
+				if m.IsOn(f) {
+					section = m
+				}
+			}
+			flags[section] += flagHelp(f)
+		})
+	}
 	for _, part := range [][2]string{
-		{"Examples", cmd.Example}, {"Commands", commandHelp(cmd)}, {"Flags", FlagHelp(cmd.LocalFlags()) + FlagHelp(cmd.InheritedFlags())},
+		{"Examples", cmd.Example}, {"Commands", commandHelp(cmd)},
+		{"Flags", flags[""] + flags[Common]}, {"Flags for use without --stack", flags[Manual]},
 	} {
 		if part[1] != "" {
 			fmt.Fprintf(w, "\n%s:\n%s\n", part[0], strings.TrimSuffix(part[1], "\n"))
@@ -62,24 +75,26 @@ func commandHelp(parent *cobra.Command) (text string) {
 
 // FlagHelp describes the flags. It adds the default of each, unless its text explains that.
 func FlagHelp(flags *pflag.FlagSet) (text string) {
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
-		}
-		value, usage := pflag.UnquoteUsage(f)
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		if f.NoOptDefVal == "" {
-			name += " " + cmp.Or(strings.Join(f.Annotations[placeholder], ""), strings.ToUpper(strings.TrimSuffix(value, "Array")))
-		}
-		if !slices.Contains([]string{"", "false", "0", "[]"}, f.DefValue) && !strings.Contains(usage, "(default") {
-			usage += " (default: " + f.DefValue + ")"
-		}
-		text += entry(name, usage, usageColumn)
-	})
+	flags.VisitAll(func(f *pflag.Flag) { text += flagHelp(f) })
 	return text
+}
+
+func flagHelp(f *pflag.Flag) string {
+	if f.Hidden || f.Name == "help" {
+		return ""
+	}
+	value, usage := pflag.UnquoteUsage(f)
+	name := "--" + f.Name
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	if f.NoOptDefVal == "" {
+		name += " " + cmp.Or(strings.Join(f.Annotations[placeholder], ""), strings.ToUpper(strings.TrimSuffix(value, "Array")))
+	}
+	if !slices.Contains([]string{"", "false", "0", "[]"}, f.DefValue) && !strings.Contains(usage, "(default") {
+		usage += " (default: " + f.DefValue + ")"
+	}
+	return entry(name, usage, usageColumn)
 }
 
 // entry returns a name, and a text that starts in a column and is wrapped there.

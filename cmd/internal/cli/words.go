@@ -30,10 +30,7 @@ func checkWords(root *cobra.Command, args []string) (*cobra.Command, error) {
 			value = rest[i]
 		}
 		if before, isRepeated := given[name]; isRepeated && before != value && !takesSeveral(f.Value) {
-			if f.Annotations == nil {
-				f.Annotations = map[string][]string{}
-			}
-			f.Annotations[warning] = []string{"--" + name + " is given more than once, and only its last value counts"}
+			annotate(f, warning, "--"+name+" is given more than once, and only its last value counts")
 			if cmd.Annotations[LogsWarnings] == "" {
 				root.PrintErrln("warning:", f.Annotations[warning][0])
 			}

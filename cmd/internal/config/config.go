@@ -290,7 +290,7 @@ func (c *Config) Warnings() []string {
 	}
 	if c.Archive != "" && len(c.ServerArgs()) < len(c.EtcdArgs) {
 		warnings = append(warnings, fmt.Sprintf("%s: --auto-compaction-* is not passed to etcd, because it could compact what is"+
-			" not archived: with --archive the daemon compacts", c.Source("etcd-arg")))
+			" not archived: with --archive the daemon compacts, as --compact-after says", c.Source("etcd-arg")))
 	}
 	return append(warnings, c.tlsWarnings()...)
 }

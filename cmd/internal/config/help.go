@@ -1,6 +1,8 @@
 package config
 
-import "github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+import (
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
 
 // The page of run --help fits one screen of 80 by 30.
 const (
@@ -18,7 +20,7 @@ A file for --config:
   cluster-name: releaseetcd
   hosted-zone: elephant.example.org
   etcd-version: 3.7
-  etcd-arg: [--quota-backend-bytes=8589934592, --auto-compaction-retention=1h]
+  etcd-arg: [--quota-backend-bytes=8589934592, --max-txn-ops=256]
 `
 
 	runPageEnd = `

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -24,23 +26,34 @@ func (l *Loader) AddFlags(flags *pflag.FlagSet) {
 // Usage is the name of a setting that a command also accepts as a flag, and its help text.
 type Usage [2]string
 
-// AddSettings adds settings of the daemon as flags. The flags have precedence over the configuration of the daemon.
-func (l *Loader) AddSettings(flags *pflag.FlagSet, settings []Usage) {
+// settingMarks says what a setting is on the command line of an operator.
+var settingMarks = map[cli.Mark][]string{
+	cli.LocalFile:    {"config", "environment-file", "data-dir", "cert-file", "key-file", "trusted-ca-file"},
+	cli.NamesCluster: {"config", "environment-file", "data-dir", "group", "cluster-name", "status-address", "log-group", "join"},
+	cli.NeedsNoAWS:   {"data-dir", "status-address"},
+}
+
+// AddSettings adds settings of the daemon as flags, which have precedence over its configuration.
+// [Of] and [Stack.Read] read them.
+func AddSettings(flags *pflag.FlagSet, settings ...Usage) {
 	all := Flags(&Config{})
-	for _, s := range settings {
+	new(Loader).AddFlags(all)
+	for _, s := range append(settings, Usage{"environment-file"}) {
 		f := all.Lookup(s[0])
-		f.Usage = s[1]
+		f.Usage = cmp.Or(s[1], f.Usage)
 		flags.AddFlag(f)
+		cli.Manual.Set(flags, f.Name)
+		for mark, names := range settingMarks {
+			if slices.Contains(names, f.Name) {
+				mark.Set(flags, f.Name)
+			}
+		}
 	}
-	l.AddFlags(flags)
 }
 
 // Read returns the settings of the daemon as they are written, whether or not it can run with them. If the environment file cannot be read,
 // it returns the other settings and the error.
 func (l *Loader) Read(flags *pflag.FlagSet) (Config, error) {
-	if stack != nil {
-		return stack.read(flags)
-	}
 	file, unreadable := readEnvironment(l.environmentFile)
 	c, err := readConfig(flags, fromEnv(os.LookupEnv, file), file.source)
 	if unreadable != nil {

@@ -16,33 +16,28 @@ const StackVariable = ownPrefix + "STACK"
 // shared are the settings that mean the same on every machine.
 var shared = []string{
 	"cluster-name", "group", "hosted-zone", "bucket", "archive", "archive-kms-key", "on-total-loss", "log-group", "authority-key",
-	"active-regions", "address", "client-port", "peer-port", "launching-hook", "terminating-hook", "join",
+	"active-regions", "address", "client-port", "peer-port", "launching-hook", "terminating-hook", "join", "certificate-port",
 }
 
-// stackSettings are the variables of a group's daemons.
-type stackSettings struct {
-	name      string
-	variables map[string]string
+// Stack has the variables of a group's daemons.
+type Stack struct {
+	Name      string
+	Variables map[string]string
 }
 
-// stack replaces the settings of this machine, once a command has named a stack.
-var stack *stackSettings
-
-// UseStack makes [Loader.Read] return the settings of a group's daemons, unless a flag overrides
-// them. A daemon on this machine belongs to another cluster then, so its settings and its data are hidden.
-func UseStack(name string, variables map[string]string) { stack = &stackSettings{name, variables} }
-
-// read also returns both keys of a cluster that changes its key, as an instance does.
-func (s *stackSettings) read(flags *pflag.FlagSet) (Config, error) {
+// Read returns the settings of the daemons, unless a flag overrides them. A daemon on this machine
+// belongs to another cluster, so its settings and its data are hidden. A cluster that changes its key
+// has both keys, as on an instance.
+func (s Stack) Read(flags *pflag.FlagSet) (Config, error) {
 	c, err := readConfig(flags, s.source)
 	if err == nil && c.HasAuthority() && !flags.Changed("authority-key") {
-		c.TLS.AuthorityKey, err = ParseKeys(unquoted(s.variables[variableOf("authority-key")]))
+		c.TLS.AuthorityKey, err = ParseKeys(unquoted(s.Variables[variableOf("authority-key")]))
 	}
 	return c, err
 }
 
-func (s *stackSettings) source(f *pflag.Flag) (given, bool) {
-	from, text := variable(f, func(name string) (string, bool) { return unquoted(s.variables[name]), true })
+func (s Stack) source(f *pflag.Flag) (given, bool) {
+	from, text := variable(f, func(name string) (string, bool) { return unquoted(s.Variables[name]), true })
 	switch {
 	case f.Name == "data-dir":
 		text = "/nonexistent"
@@ -51,7 +46,7 @@ func (s *stackSettings) source(f *pflag.Flag) (given, bool) {
 	case f.Name == "authority-key":
 		text, _, _ = strings.Cut(text, " ")
 	}
-	return given{texts: []string{text}, Source: cli.Source{Where: "stack " + s.name + ": " + from, Drop: "correct it with a group tag of that name"}}, true
+	return given{texts: []string{text}, Source: cli.Source{Where: "stack " + s.Name + ": " + from, Drop: "correct it with a group tag of that name"}}, true
 }
 
 // VariablesIn returns the variables that user data sets, in an environment file or in YAML. The last value counts.

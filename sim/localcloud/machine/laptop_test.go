@@ -99,7 +99,7 @@ func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 }
 
 // run checks the exit code and the output of a command.
-func (l *laptop) run(t *testing.T, input string, code int, pattern string, args ...string) {
+func (l *laptop) run(t *testing.T, input string, code int, pattern string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
@@ -110,6 +110,7 @@ func (l *laptop) run(t *testing.T, input string, code int, pattern string, args 
 	if cmd.ProcessState.ExitCode() != code || !regexp.MustCompile("(?s)"+pattern).Match(out) {
 		t.Fatalf("%v, want the exit code %d and %s", err, code, pattern)
 	}
+	return string(out)
 }
 
 // signalAt signals a command once it has printed a text, and waits for its end.
@@ -144,7 +145,7 @@ func (l *laptop) fails(t *testing.T) {
 	go func() { // the stack would wait for 30 minutes
 		defer close(done)
 		for ; ctx.Err() == nil; time.Sleep(time.Second) {
-			if _, streams := cloud.LogGroup(region, "/etcd-appliance/prod"); len(streams["events"]) > 0 {
+			if _, streams := cloud.LogGroup(region, "/etcd-appliance/prod"); strings.Contains(fmt.Sprint(streams["events"]), "installation failed") {
 				cloud.Stacks().ShortenTimeout(time.Second)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	cfn "github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 )
@@ -264,8 +265,19 @@ func (v *Service) ListStacks(_ context.Context, in *cfn.ListStacksInput) (*cfn.L
 	out := &cfn.ListStacksOutput{}
 	for _, d := range slices.Backward(v.stacks) {
 		if len(in.StackStatusFilter) == 0 || slices.Contains(in.StackStatusFilter, d.StackStatus) {
-			out.StackSummaries = append(out.StackSummaries, types.StackSummary{StackName: d.StackName, StackId: d.StackId, CreationTime: d.CreationTime, StackStatus: d.StackStatus})
+			out.StackSummaries = append(out.StackSummaries, types.StackSummary{
+				StackName: d.StackName, StackId: d.StackId, CreationTime: d.CreationTime, StackStatus: d.StackStatus, TemplateDescription: descriptionOf(d.text),
+			})
 		}
 	}
 	return out, nil
+}
+
+// descriptionOf returns the description of a template; nil if it has none.
+func descriptionOf(text string) *string {
+	var template struct {
+		Description *string `yaml:"Description"`
+	}
+	_ = yaml.Unmarshal([]byte(text), &template) // the stack was created from it
+	return template.Description
 }

@@ -24,15 +24,15 @@ type Application struct {
 	Certificate
 	Prefixes []string
 	ReadOnly bool
+	Enforce  bool        // it enables authentication
 	Role     issuer.Role // empty: it gets a certificate
 	// PublicKey is the DER key to certify, if the private key is on another machine. See
 	// [Application.AdmitThrough].
 	PublicKey []byte
 }
 
-const unenforced = `Authentication is disabled, so no prefix is enforced: any certificate grants access to all keys. To enable it:
-  etcdctl user add root --no-password && etcdctl user grant-role root root && etcdctl auth enable
-`
+const unenforced = "Authentication is disabled, so no prefix is enforced: any certificate grants access to all keys.\n" +
+	"To enable it, run admit with --enforce.\n"
 
 // CheckPrefix returns an error for a prefix that is meant as a pattern or a list. etcd has neither.
 func CheckPrefix(prefix string) error {
@@ -43,6 +43,24 @@ func CheckPrefix(prefix string) error {
 		return cli.WithHint(fmt.Errorf("flag --prefix: %q is one prefix with a comma", prefix), "repeat --prefix for each")
 	}
 	return nil
+}
+
+// WarnOfPatterns prints a warning for each prefix that fails [CheckPrefix].
+func WarnOfPatterns(w io.Writer, prefixes []string) {
+	for _, prefix := range prefixes {
+		if err := CheckPrefix(prefix); err != nil {
+			fmt.Fprintf(w, "warning: %v: %s\n", err, cli.HintOf(err))
+		}
+	}
+}
+
+// ParseRole is [issuer.ParseRole] for a flag.
+func ParseRole(text string) (issuer.Role, error) {
+	role, err := issuer.ParseRole(text)
+	if err != nil {
+		return "", config.Refuse("is not the ARN of an IAM role", "use a value such as arn:aws:iam::123456789012:role/app")
+	}
+	return role, nil
 }
 
 // Check returns a usage error unless the application can be admitted.
@@ -57,7 +75,7 @@ func (a *Application) Check() error {
 		// The daemons' keys say which IAM role becomes which user.
 		if strings.HasPrefix(effects.KeyPrefix, prefix) || strings.HasPrefix(prefix, effects.KeyPrefix) {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("flag --prefix: %q includes keys below %s", prefix, effects.KeyPrefix),
-				"give the application a prefix of its own, such as /"+a.User+"/"))
+				"give the application its own prefix, such as /"+a.User+"/"))
 		}
 	}
 	if a.Role != "" {
@@ -69,9 +87,6 @@ func (a *Application) Check() error {
 // Admit creates what is missing, and prints the client's settings. Remarks begin with #, so that a
 // shell can read the output.
 func (a *Application) Admit(ctx context.Context, c *config.Config, etcd *etcdv3.Etcd, endpoints []string, out io.Writer) error {
-	if err := a.checkRole(c); err != nil {
-		return err
-	}
 	roles, _, err := etcd.Roles(ctx, endpoints, a.User)
 	if err != nil {
 		return cli.WithHint(fmt.Errorf("read the user %s: %w", a.User, err), operator.AccessHint(ctx, err, "check etcd-appliance status", endpoints...))
@@ -86,8 +101,16 @@ func (a *Application) Admit(ctx context.Context, c *config.Config, etcd *etcdv3.
 	if err != nil {
 		return cli.WithHint(fmt.Errorf("grant the prefixes: %w", err), "run the command again")
 	}
-	remark(out, fmt.Sprintf("The user %s may %s the keys that begin with %q.", a.User, map[bool]string{true: "read", false: "read and write"}[a.ReadOnly], a.Prefixes))
-	if enforced != states.Yes {
+	if a.Enforce && enforced != states.Yes {
+		if err := etcd.EnableAuth(ctx, endpoints); err != nil {
+			return cli.WithHint(fmt.Errorf("enable authentication: %w", err), "run the command again")
+		}
+		enforced = states.Yes
+	}
+	remark(out, a.Grant())
+	if enforced == states.Yes {
+		remark(out, "Authentication is enabled, so other keys are refused.")
+	} else {
 		remark(out, unenforced)
 	}
 	switch {
@@ -102,9 +125,16 @@ func (a *Application) Admit(ctx context.Context, c *config.Config, etcd *etcdv3.
 	return a.certify(ctx, c, out)
 }
 
-func (a *Application) checkRole(c *config.Config) error {
-	if a.Role != "" && (!c.HasAuthority() || c.TLS.CertificatePort == 0) && operator.Remote() != nil {
-		return cli.WithHint(errors.New("this cluster issues no certificates to IAM roles: nothing was changed"), "set RoleCertificates=on, or omit --role")
+// Grant says what the application gets.
+func (a *Application) Grant() string {
+	return fmt.Sprintf("The user %s may %s the keys that begin with %q.", a.User, map[bool]string{true: "read", false: "read and write"}[a.ReadOnly], a.Prefixes)
+}
+
+// CheckRole returns an error if a stack with these settings cannot admit the application's IAM role.
+func (a *Application) CheckRole(c *config.Config) error {
+	if a.Role != "" && (!c.HasAuthority() || c.TLS.CertificatePort == 0) {
+		return cli.WithHint(errors.New("this cluster issues no certificates to IAM roles: nothing was changed"),
+			"run etcd-appliance update --set RoleCertificates=on, or omit --role")
 	}
 	return nil
 }

@@ -112,7 +112,7 @@ func (f *Certificate) Create(ctx context.Context, c *config.Config, out io.Write
 		return err
 	}
 	if f.formerCA != "" {
-		remark(out, "ca.pem was that of another CA key. Certificates from that key need its copy, "+cli.Quote(f.formerCA))
+		remark(out, "ca.pem belonged to another CA key. Certificates from that key need its copy, "+cli.Quote(f.formerCA))
 	}
 	address, _ := f.issuer()
 	if f.From == "" {

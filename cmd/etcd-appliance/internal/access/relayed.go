@@ -18,9 +18,6 @@ import (
 // AdmitThrough is [Application.Admit] without a route to the cluster. relay runs the same command
 // on an instance, with more flags. The private key never leaves this machine.
 func (a *Application) AdmitThrough(ctx context.Context, c *config.Config, out io.Writer, relay func(out io.Writer, flags ...string) error) error {
-	if err := a.checkRole(c); err != nil {
-		return err
-	}
 	if a.Role != "" || !c.HasAuthority() {
 		return relay(out)
 	}

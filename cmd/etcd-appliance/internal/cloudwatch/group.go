@@ -3,6 +3,7 @@
 package cloudwatch
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -124,13 +125,13 @@ func (g *Group) Record(ctx context.Context, e events.Event) error {
 
 // Events returns the newest events since a time, up to a limit, the oldest first.
 func (g *Group) Events(ctx context.Context, since time.Time, limit int) ([]events.Event, error) {
-	list, err := newest[events.Event](ctx, g, eventStream, since, limit)
+	list, err := newest(ctx, g, eventStream, since, limit, fromJSON[events.Event])
 	return events.Merge(slices.DeleteFunc(list, func(e events.Event) bool { return e.Kind == "" })), err
 }
 
 // Statuses returns the last statuses that the daemons have sent, however old they are.
 func (g *Group) Statuses(ctx context.Context) (list []status.Status, err error) {
-	beats, err := newest[heartbeat](ctx, g, statusStream, time.Time{}, 100)
+	beats, err := newest(ctx, g, statusStream, time.Time{}, 100, fromJSON[heartbeat])
 	for i := range beats {
 		if beats[i].Status.API == status.API {
 			list = append(list, beats[i].Status)
@@ -142,12 +143,33 @@ func (g *Group) Statuses(ctx context.Context) (list []status.Status, err error) 
 	return list, err
 }
 
+// Line is a line of an instance's log.
+type Line struct {
+	At     time.Time
+	Fields map[string]any
+}
+
+// Log returns the newest lines of an instance that are wanted, up to a limit, the oldest first.
+func (g *Group) Log(ctx context.Context, instance string, since time.Time, limit int, isWanted func(*Line) bool) ([]Line, error) {
+	return newest(ctx, g, instance, since, limit, func(at time.Time, text []byte) (l Line, ok bool) {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber() // a revision has more digits than a float
+		l.At, ok = at, decoder.Decode(&l.Fields) == nil && l.Fields != nil
+		return l, ok && isWanted(&l)
+	})
+}
+
+func fromJSON[T any](_ time.Time, text []byte) (one T, ok bool) {
+	err := json.Unmarshal(text, &one)
+	return one, err == nil
+}
+
 // newest reads a stream backwards. A page can be short or empty before the end, which only a
-// repeated token shows (API_GetLogEvents). It skips lines in another format.
-func newest[T any](ctx context.Context, g *Group, stream string, since time.Time, limit int) (list []T, err error) {
+// repeated token shows (API_GetLogEvents). It skips the lines that decode rejects.
+func newest[T any](ctx context.Context, g *Group, stream string, since time.Time, limit int, decode func(time.Time, []byte) (T, bool)) (list []T, err error) {
 	in := &logs.GetLogEventsInput{LogGroupName: &g.name, LogStreamName: &stream, StartTime: aws.Int64(max(0, since.UnixMilli()))}
-	for len(list) < limit {
-		in.Limit = aws.Int32(int32(min(limit-len(list), 10000))) //nolint:gosec // it is small
+	for skipped := 0; len(list) < limit; { // pages grow while lines are rejected
+		in.Limit = aws.Int32(int32(min(max(limit-len(list), skipped), 10000))) //nolint:gosec // it is small
 		out, err := g.calls.GetLogEvents(ctx, in)
 		if isMissing(err) {
 			err = ErrNothing
@@ -156,8 +178,9 @@ func newest[T any](ctx context.Context, g *Group, stream string, since time.Time
 			return nil, g.failed(err)
 		}
 		for _, e := range slices.Backward(out.Events) {
-			var one T
-			if json.Unmarshal([]byte(aws.ToString(e.Message)), &one) == nil {
+			if one, ok := decode(time.UnixMilli(aws.ToInt64(e.Timestamp)).UTC(), []byte(aws.ToString(e.Message))); !ok {
+				skipped++
+			} else if len(list) < limit {
 				list = append(list, one)
 			}
 		}

@@ -26,8 +26,8 @@ func CheckLocation(location string) error {
 	return nil
 }
 
-// Archive opens the archive at a location, s3://BUCKET/PREFIX.
-func Archive(ctx context.Context, location string) (*archive.Bucket, error) {
+// Archive opens the archive at a location, s3://BUCKET/PREFIX. Each write names the KMS key, if there is one.
+func Archive(ctx context.Context, location, key string) (*archive.Bucket, error) {
 	if err := CheckLocation(location); err != nil {
 		return nil, cli.UsageError(err)
 	}
@@ -39,7 +39,7 @@ func Archive(ctx context.Context, location string) (*archive.Bucket, error) {
 	if err != nil {
 		return nil, cli.WithHint(err, archive.Unreachable)
 	}
-	return &archive.Bucket{S3: withKey(client), Name: bucket, Prefix: prefix}, nil
+	return &archive.Bucket{S3: withKey(client, key), Name: bucket, Prefix: prefix}, nil
 }
 
 // FormerLocation returns where the first release wrote the archive of a location, if that is elsewhere.
@@ -54,8 +54,8 @@ func FormerLocation(location string) string {
 
 // ExistingArchive is [Archive] for a reader. It opens the [FormerLocation] if only that has an archive.
 // Writers must not do so, because that folder may be another cluster's.
-func ExistingArchive(ctx context.Context, location string) (*archive.Bucket, error) {
-	store, err := Archive(ctx, location)
+func ExistingArchive(ctx context.Context, location, key string) (*archive.Bucket, error) {
+	store, err := Archive(ctx, location, key)
 	if err != nil || FormerLocation(location) == "" {
 		return store, err
 	}
@@ -73,11 +73,11 @@ func ExistingArchive(ctx context.Context, location string) (*archive.Bucket, err
 
 // LateArchive returns an archive that is opened by the first request, and again by the next one if
 // that fails. So a writer can start, and report how far it is behind, while S3 does not respond.
-func LateArchive(location string) archive.Store { return &lateStore{location: location} }
+func LateArchive(location, key string) archive.Store { return &lateStore{location: location, key: key} }
 
 // lateStore is the archive of [LateArchive].
 type lateStore struct {
-	location string
+	location, key string
 
 	mu     sync.Mutex
 	opened archive.Store
@@ -89,7 +89,7 @@ func (s *lateStore) open(ctx context.Context) (archive.Store, error) {
 	if s.opened == nil {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute) // it may ask the metadata service
 		defer cancel()
-		bucket, err := Archive(ctx, s.location)
+		bucket, err := Archive(ctx, s.location, s.key)
 		if err != nil {
 			return nil, fmt.Errorf("open the archive: %w", err)
 		}

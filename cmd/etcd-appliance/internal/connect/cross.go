@@ -24,18 +24,18 @@ type CrossTrustIn string
 func crossFolder(key *authority.Key) string { return "trust/" + key.ID() + "/" }
 
 // Write stores the trust for the instances of a cluster.
-func (location CrossTrustIn) Write(ctx context.Context, key *authority.Key, cluster string, trust authority.CrossTrust) error {
+func (location CrossTrustIn) Write(ctx context.Context, archiveKey string, key *authority.Key, cluster string, trust authority.CrossTrust) error {
 	text, err := key.Seal(ctx, cluster, trust)
 	if err != nil {
 		return ExplainKey(err)
 	}
 	name := crossFolder(key) + time.Now().UTC().Format("20060102T150405.000Z") + ".json"
-	return LateArchive(string(location)).Create(ctx, name, bytes.NewReader(text))
+	return LateArchive(string(location), archiveKey).Create(ctx, name, bytes.NewReader(text))
 }
 
 // Read returns the stored trust, or [ErrNoCrossTrust].
 func (location CrossTrustIn) Read(ctx context.Context, key *authority.Key, cluster string) (authority.CrossTrust, error) {
-	store := LateArchive(string(location))
+	store := LateArchive(string(location), "")
 	objects, err := store.List(ctx, crossFolder(key), "", "")
 	if err != nil {
 		return nil, fmt.Errorf("list %s in %s: %w", crossFolder(key), location, err)

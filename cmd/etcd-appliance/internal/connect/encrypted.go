@@ -2,22 +2,12 @@ package connect
 
 import (
 	"context"
-	"os"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
-
-const keyVariable = "ETCD_APPLIANCE_ARCHIVE_KMS_KEY"
-
-// EncryptArchives makes this process and its children name a KMS key in each write to an archive.
-func EncryptArchives(key string) {
-	if key != "" {
-		_ = os.Setenv(keyVariable, key) // the name is valid
-	}
-}
 
 // encrypted is for a bucket whose policy refuses writes without the headers of SSE-KMS. Its default
 // encryption does not satisfy such a policy.
@@ -26,8 +16,8 @@ type encrypted struct {
 	key string
 }
 
-func withKey(client archive.S3) archive.S3 {
-	if key := os.Getenv(keyVariable); key != "" {
+func withKey(client archive.S3, key string) archive.S3 {
+	if key != "" {
 		return encrypted{client, key}
 	}
 	return client

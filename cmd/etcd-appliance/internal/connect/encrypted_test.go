@@ -18,10 +18,8 @@ func TestArchive_WritesToBucketThatEnforcesKey(t *testing.T) {
 	}))
 	defer bucket.Close()
 	t.Setenv("AWS_ENDPOINT_URL", bucket.URL)
-	t.Setenv(keyVariable, "")
 	for _, key := range []string{"", "alias/a"} {
-		EncryptArchives(key)
-		if err := LateArchive("s3://backups/a").Create(t.Context(), "x", strings.NewReader("x")); (err == nil) != (key != "") {
+		if err := LateArchive("s3://backups/a", key).Create(t.Context(), "x", strings.NewReader("x")); (err == nil) != (key != "") {
 			t.Errorf("with the key %q: %v", key, err)
 		}
 	}

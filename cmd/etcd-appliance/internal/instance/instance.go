@@ -38,7 +38,6 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	runtime.GOMAXPROCS(1)  // it is mostly idle, and etcd needs the cores; waking a second thread costs more than it saves
 	debug.SetGCPercent(50) // the collector has little to do, and etcd needs the memory
 	c.UseStoredKeys()
-	connect.EncryptArchives(c.ArchiveKey)
 	board := status.NewBoard(version, rules(&c))
 	board.Zone, board.Behaviour = c.HostedZone, behaviourOf(&c)
 	log, flush := openLog(&c, board, out)

@@ -84,7 +84,7 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 	from, others := otherArchives(c, databases)
 	return archiver.Ports{
 		Config: archive.Config{
-			Store: connect.LateArchive(c.Archive), Interval: c.ArchiveInterval, Temp: temp, Clock: archive.SystemClock{}, Log: log,
+			Store: connect.LateArchive(c.Archive, c.ArchiveKey), Interval: c.ArchiveInterval, Temp: temp, Clock: archive.SystemClock{}, Log: log,
 		},
 		Beside:  beside,
 		Address: func() string { return dir.Inspect().Address },
@@ -116,10 +116,10 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 // otherArchives returns the ports of these names: the archives that the daemon only reads.
 func otherArchives(c *config.Config, databases etcdutl.Databases) (from archive.Store, others []archiver.Source) {
 	if former := connect.FormerLocation(c.Archive); former != "" {
-		others = append(others, archiver.Source{Store: connect.LateArchive(former), Data: databases})
+		others = append(others, archiver.Source{Store: connect.LateArchive(former, ""), Data: databases})
 	}
 	if c.RestoresFirst() { // if that is the own archive, the data is found there first, and keeps its roles
-		from, databases.Foreign = connect.LateArchive(c.RestoreFrom), true
+		from, databases.Foreign = connect.LateArchive(c.RestoreFrom, ""), true
 		others = append(others, archiver.Source{Store: from, Data: databases})
 	}
 	return from, others
@@ -160,7 +160,11 @@ func verifyApart(ctx context.Context, program string, arguments []string) error 
 
 // VerifyArguments returns the command line with which the daemon verifies the archive.
 func VerifyArguments(c *config.Config, endpoint string) []string {
-	return slices.Concat([]string{"archive", "verify", "--repair"}, etcdArguments(c, endpoint), []string{c.Archive})
+	args := append([]string{"archive", "verify", "--repair"}, etcdArguments(c, endpoint)...)
+	if c.ArchiveKey != "" {
+		args = append(args, "--archive-kms-key="+c.ArchiveKey)
+	}
+	return append(args, c.Archive)
 }
 
 // etcdArguments returns the flags with which a command connects to a member as the daemon does.

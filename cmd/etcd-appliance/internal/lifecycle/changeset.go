@@ -10,6 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 )
 
 // changeSet is what CloudFormation would do.
@@ -38,6 +40,7 @@ func (s *Session) createChangeSet(ctx context.Context, k *stack, t *template, p 
 		return nil, fmt.Errorf("plan the update: %w", err)
 	}
 	c := &changeSet{id: out.Id}
+	operator.WaitsFor(ctx, "CloudFormation to list the changes")
 	if err := s.await(ctx, func(ctx context.Context) (bool, error) { return s.readChangeSet(ctx, c) }); err != nil {
 		s.discard(ctx, c)
 		return nil, err

@@ -60,7 +60,7 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 		return err
 	}
 	c.describePlan()
-	if yes, err := s.approves(ctx, operator.ConfirmUntil, "Create "+r.Name+"?"); !yes {
+	if yes, err := s.approves(ctx, c.parameters, operator.ConfirmUntil, "Create "+r.Name+"?"); !yes {
 		return err
 	}
 	return c.apply(ctx)
@@ -68,6 +68,7 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 
 func (c *creation) apply(ctx context.Context) error {
 	if c.software != nil {
+		operator.WaitsFor(ctx, "the release to be built and uploaded")
 		if err := c.prepare(ctx, c.software, c.parameters); err != nil {
 			return err
 		}
@@ -193,7 +194,7 @@ func (s *Session) failedCreation(ctx context.Context, p *progress) error {
 func (s *Session) showAccess(k *stack) {
 	s.say(strings.Join([]string{
 		"Clients in %[2]s connect to %[3]s",
-		"  etcd-appliance admit app --prefix /app/ --stack %[1]s",
+		"  etcd-appliance admit app --prefix /app/ --enforce --stack %[1]s",
 		"  etcd-appliance status --stack %[1]s",
 	}, "\n"), k.name, k.parameters["ClientCidr"], k.output("Endpoint"))
 }

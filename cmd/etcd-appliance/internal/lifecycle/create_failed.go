@@ -61,7 +61,7 @@ func (c *creation) isLeftByFailure(ctx context.Context, claim *states.ClaimRecor
 	if c.inherited.bucket == "" {
 		return true, nil
 	}
-	store, err := connect.Archive(ctx, "s3://"+c.inherited.bucket+"/"+c.before.cluster())
+	store, err := connect.Archive(ctx, "s3://"+c.inherited.bucket+"/"+c.before.cluster(), "")
 	if err == nil {
 		_, err = archive.NewPlan(ctx, store, archive.Target{})
 	}

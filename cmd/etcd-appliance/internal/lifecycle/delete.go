@@ -65,7 +65,7 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		return err
 	}
 	d.describePlan()
-	if yes, err := s.approves(ctx, operator.ConfirmDeletion, d.stack.name); !yes {
+	if yes, err := s.approves(ctx, d.stack.parameters, operator.ConfirmDeletion, d.stack.name); !yes {
 		return err
 	}
 	return d.apply(ctx)
@@ -91,7 +91,7 @@ func (d *deletion) check(ctx context.Context) error {
 	k := d.stack
 	switch {
 	case k.parameters["ActiveRegions"] != "":
-		return refuse("see docs/operations.md#uninstall", "%s has members in several regions, whose quorum and archive this command cannot check", k.name)
+		return refuse("see docs/group.md#uninstall", "%s has members in several regions, whose quorum and archive this command cannot check", k.name)
 	case k.parameters["DeletionProtection"] == "on" && d.group != nil:
 		return refuse("run etcd-appliance update --stack "+k.name+" --set DeletionProtection=off first", "%s has DeletionProtection", k.name)
 	case k.isBusy() && k.is("UPDATE_"):
@@ -121,7 +121,7 @@ func (d *deletion) keepsArchive() bool {
 
 // newestArchived returns what a new cluster would restore, or why that lacks data.
 func (d *deletion) newestArchived(ctx context.Context) (*archive.Plan, error) {
-	store, err := connect.Archive(ctx, d.archiveURL())
+	store, err := connect.Archive(ctx, d.archiveURL(), "")
 	var plan *archive.Plan
 	if err == nil {
 		plan, err = archive.NewPlan(ctx, store, archive.Target{})
@@ -255,6 +255,7 @@ const hookTimeout = 5 * time.Minute
 // changes are archived. AWS does not document that the deletion of a stack waits for hooks.
 func (d *deletion) drain(ctx context.Context) error {
 	d.say("Stopping the members, which archive their last writes.")
+	operator.WaitsFor(ctx, "the instances to terminate")
 	begun := time.Now()
 	if _, err := autoscaling.NewFromConfig(d.aws).UpdateAutoScalingGroup(ctx, &autoscaling.UpdateAutoScalingGroupInput{
 		AutoScalingGroupName: d.group.AutoScalingGroupName, MinSize: aws.Int32(0), DesiredCapacity: aws.Int32(0),

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
 // parameterFlags are short forms of --set.
@@ -34,6 +36,7 @@ func (r *Request) addFlags(flags *pflag.FlagSet, release string) {
 	for _, p := range parameterFlags {
 		if p.usage != "" {
 			flags.String(p.flag, "", p.usage)
+			cli.Public.Set(flags, p.flag)
 		}
 	}
 	flags.StringArrayVar(&r.EtcdArgs, "etcd-arg", nil, "flag of etcd, as `--NAME=VALUE`; an empty value removes it; repeatable")

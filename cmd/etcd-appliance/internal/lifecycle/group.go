@@ -116,6 +116,9 @@ func (s *Session) awaitSurvey(ctx context.Context, k *stack, limit time.Duration
 			return false, fmt.Errorf("read the status of %s: %w", k.name, err)
 		}
 		if err == nil || time.Now().Before(deadline) {
+			if err != nil {
+				operator.WaitsFor(ctx, "the cluster: "+err.Error())
+			}
 			return err == nil, nil
 		}
 		return true, observed{err}
@@ -146,5 +149,7 @@ func (s *Session) checkNoMigration(ctx context.Context, k *stack, g *group) erro
 	case claim.IsGroupOnly(), claim.Exists != states.Yes && k.parameters["Join"] == "":
 		return nil
 	}
-	return refuse("end it with etcd-appliance migrate finish or migrate leave: docs/migrate.md", "the migration of %s is not finished", k.name)
+	return refuse("end it with etcd-appliance migrate finish or migrate leave: docs/migrate.md", "the migration of %s %w", k.name, errMigrates)
 }
+
+var errMigrates = errors.New("is not finished")

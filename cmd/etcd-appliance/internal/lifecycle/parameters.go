@@ -105,7 +105,7 @@ func (t *template) check(name, value string) error {
 	number, _ := strconv.Atoi(value)
 	switch {
 	case !t.has(name):
-		hint := "docs/install.md#parameters lists them; an older stack gets the new ones with --release " + OwnRelease
+		hint := "etcd-appliance settings --all lists them; an older stack gets the new ones with --release " + OwnRelease
 		if near := cli.Nearest(name, t.defaults().names()); near != "" {
 			hint = "did you mean " + near + "?"
 		}

@@ -54,6 +54,7 @@ func (s *Session) follow(ctx context.Context, before *stack, hook func(context.C
 			return false, nil
 		}
 		p.stack = now
+		operator.WaitsFor(ctx, now.awaited())
 		if hook != nil {
 			if err := hook(ctx, p); err != nil {
 				return false, err
@@ -168,7 +169,11 @@ func (s *Session) daemonEvents(ctx context.Context, k *stack, since time.Time) (
 		isCleared := slices.ContainsFunc(sent[i:], func(later events.Event) bool { return later.Kind == events.Cleared && later.Report == e.Report })
 		failsLaunch := e.What == "the installation failed" || strings.HasPrefix(e.What, "abandon the launch") // see install.sh and states.CompleteHook
 		isFault := e.Kind == events.Raised && !isCleared || failsLaunch
-		list = append(list, event{e.Time.UTC(), cmp.Or(e.Instance, "operator"), e.Text(), isFault, failsLaunch})
+		text := e.Text()
+		if e.Kind == events.Cleared {
+			text = "cleared: " + text
+		}
+		list = append(list, event{e.Time.UTC(), cmp.Or(e.Instance, "operator"), text, isFault, failsLaunch})
 	}
 	return list
 }
@@ -195,7 +200,7 @@ func (p *progress) failure(hint string) error {
 	if len(faults) == 0 {
 		text += "\ncause: " + cmp.Or(aws.ToString(p.stack.StackStatusReason), "CloudFormation names none")
 	} else if first := faults[0]; first.who == "Group" && strings.Contains(first.what, "signal") {
-		hint = "if no daemon has sent an event, check that the subnets reach AWS and that the image has the AWS CLI (aws ec2 get-console-output); " + hint
+		hint = "if no daemon has sent an event, check that the subnets reach AWS and that the image has the AWS CLI; etcd-appliance logs INSTANCE shows its console; " + hint
 	}
 	return cli.WithHint(errors.New(text), hint)
 }

@@ -28,6 +28,7 @@ func (d *deletion) purge(ctx context.Context) error {
 	if g, err := d.Session.group(ctx, cluster); g != nil || err != nil {
 		return cmp.Or(err, refuse("delete that cluster first", "a cluster named %s exists, and may use the archive, the key and the hosted zone", cluster))
 	}
+	d.record(ctx, "") // an event would create the log group again
 	// The records go first, because a claim without its archive keeps a new cluster from forming.
 	for _, step := range []func(context.Context) error{d.purgeZone, d.purgeArchive, d.purgeKey, d.purgeLogs, d.purgeReleases} {
 		if err := step(ctx); err != nil {

@@ -114,7 +114,7 @@ func (s *Session) cancelUpdate(ctx context.Context, name string) error {
 		s.showAccount()
 		s.show("Sets", "all parameters and the template of %s back to those before its last update", k.name)
 		s.show("Instances", "are replaced if the update has changed their settings. Each new member joins before an old one leaves")
-		if yes, err := s.approves(ctx, operator.ConfirmUntil, "Roll back "+k.name+"?"); !yes {
+		if yes, err := s.approves(ctx, k.parameters, operator.ConfirmUntil, "Roll back "+k.name+"?"); !yes {
 			return err
 		}
 		if err := s.startRollback(ctx, k); err != nil {

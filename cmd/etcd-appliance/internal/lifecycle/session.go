@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -31,13 +32,14 @@ type Session struct {
 	Yes, DryRun bool
 	In          io.Reader
 	Out         io.Writer
+	// Record, if not nil, gets the cluster's log group when a change begins, and an empty string
+	// once that group is deleted.
+	Record func(ctx context.Context, logGroup string)
 
 	aws    aws.Config
 	caller arn.ARN
 	pause  time.Duration // between two polls
 }
-
-var errCanceled = errors.New("canceled: nothing was changed")
 
 // open finds the account and the region.
 func (s *Session) open(ctx context.Context) (err error) {
@@ -69,17 +71,26 @@ func (s *Session) showAccount() {
 // prompt is [operator.ConfirmUntil] or [operator.ConfirmDeletion].
 type prompt func(ctx context.Context, in *bufio.Scanner, out io.Writer, text string) bool
 
-// approves reports whether the plan that was shown is to be applied.
-func (s *Session) approves(ctx context.Context, ask prompt, text string) (bool, error) {
+// approves reports whether the plan that was shown is to be applied to a stack with these parameters.
+func (s *Session) approves(ctx context.Context, p parameters, ask prompt, text string) (bool, error) {
 	s.say("")
 	switch {
 	case s.DryRun:
-		s.say("This was a dry run: nothing was changed.")
+		s.say(operator.DryRunLine)
 		return false, nil
 	case s.Yes || ask(ctx, bufio.NewScanner(s.In), s.Out, text):
+		if p["CloudWatch"] == "on" {
+			s.record(ctx, cloudwatch.GroupOf(p["StackVersion"]))
+		}
 		return true, nil
 	}
-	return false, errCanceled
+	return false, operator.ErrCanceled
+}
+
+func (s *Session) record(ctx context.Context, logGroup string) {
+	if s.Record != nil {
+		s.Record(ctx, logGroup)
+	}
 }
 
 // outage is how long a wait tolerates errors, as when a laptop changes networks.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -20,6 +21,7 @@ type stack struct {
 	name       string
 	parameters parameters
 	resources  map[string]string // physical IDs by logical ID
+	changing   []string          // the logical IDs of those in progress
 }
 
 // describe returns nil if no stack has the name or ID.
@@ -31,21 +33,46 @@ func (s *Session) describe(ctx context.Context, name string) (*stack, error) {
 	case err != nil || len(out.Stacks) != 1:
 		return nil, fmt.Errorf("read the stack %s: %w", name, cmp.Or(err, errNoResult))
 	}
-	found := &stack{Stack: out.Stacks[0], name: aws.ToString(out.Stacks[0].StackName), parameters: parameters{}, resources: map[string]string{}}
-	for _, p := range found.Parameters {
-		found.parameters[aws.ToString(p.ParameterKey)] = aws.ToString(p.ParameterValue)
-	}
+	found := stackOf(out.Stacks[0])
 	resources, err := cloudformation.NewFromConfig(s.aws).DescribeStackResources(ctx, &cloudformation.DescribeStackResourcesInput{StackName: found.StackId})
 	if err != nil {
 		return nil, fmt.Errorf("read the resources of %s: %w", name, err)
 	}
 	for _, r := range resources.StackResources {
 		found.resources[aws.ToString(r.LogicalResourceId)] = aws.ToString(r.PhysicalResourceId)
+		if strings.HasSuffix(string(r.ResourceStatus), "_IN_PROGRESS") {
+			found.changing = append(found.changing, aws.ToString(r.LogicalResourceId))
+		}
 	}
 	return found, nil
 }
 
+// stackOf returns a stack without its resources.
+func stackOf(from types.Stack) *stack {
+	k := &stack{Stack: from, name: aws.ToString(from.StackName), parameters: parameters{}, resources: map[string]string{}}
+	for _, p := range k.Parameters {
+		k.parameters[aws.ToString(p.ParameterKey)] = aws.ToString(p.ParameterValue)
+	}
+	return k
+}
+
+// awaited names what an operation of the stack waits for.
+func (k *stack) awaited() string {
+	switch {
+	case slices.Contains(k.changing, "Group") && k.is("CREATE_"):
+		return "the instances to form the cluster, and to send their first metrics"
+	case slices.Contains(k.changing, "Group") && k.is("UPDATE_"):
+		return "the group to change its instances"
+	case len(k.changing) > 0:
+		return "CloudFormation: " + list(k.changing)
+	}
+	return "CloudFormation"
+}
+
 var errNoResult = errors.New("AWS has responded without a result")
+
+// ErrNoStack means that another tool has created a group.
+var ErrNoStack = errors.New("belongs to no CloudFormation stack")
 
 // find returns the stack of a name, or else of the cluster or group of that name, as --stack does
 // for other commands. It returns nil if there is none.
@@ -56,7 +83,7 @@ func (s *Session) find(ctx context.Context, name string) (*stack, error) {
 		if g, err = s.group(ctx, strings.TrimPrefix(name, operator.GroupPrefix)); g != nil {
 			owner := g.stackName()
 			if owner == "" {
-				return nil, refuse("change it with the tool that has created it, such as Terraform", "the group %s belongs to no CloudFormation stack", g.name())
+				return nil, refuse("change it with the tool that has created it, such as Terraform", "the group %s %w", g.name(), ErrNoStack)
 			}
 			found, err = s.describe(ctx, owner)
 		}
@@ -69,20 +96,8 @@ func (s *Session) find(ctx context.Context, name string) (*stack, error) {
 
 // predecessor returns the last deleted cluster of a name, or nil. CloudFormation lists it for 90 days.
 func (s *Session) predecessor(ctx context.Context, name string) (*stack, error) {
-	var last *types.StackSummary
-	in := &cloudformation.ListStacksInput{StackStatusFilter: []types.StackStatus{types.StackStatusDeleteComplete}}
-	err := pages(&in.NextToken, func() (*string, error) {
-		out, err := cloudformation.NewFromConfig(s.aws).ListStacks(ctx, in)
-		if err != nil {
-			return nil, fmt.Errorf("list the deleted stacks: %w", err)
-		}
-		for i, one := range out.StackSummaries {
-			if aws.ToString(one.StackName) == name && (last == nil || !aws.ToTime(one.CreationTime).Before(aws.ToTime(last.CreationTime))) {
-				last = &out.StackSummaries[i]
-			}
-		}
-		return out.NextToken, nil
-	})
+	deleted, err := s.deletedStacks(ctx)
+	last := deleted[name]
 	if err != nil || last == nil {
 		return nil, err
 	}
@@ -93,8 +108,27 @@ func (s *Session) predecessor(ctx context.Context, name string) (*stack, error) 
 	return found, nil
 }
 
+// deletedStacks returns the last deleted stack of each name.
+func (s *Session) deletedStacks(ctx context.Context) (map[string]*types.StackSummary, error) {
+	last := map[string]*types.StackSummary{}
+	in := &cloudformation.ListStacksInput{StackStatusFilter: []types.StackStatus{types.StackStatusDeleteComplete}}
+	return last, pages(&in.NextToken, func() (*string, error) {
+		out, err := cloudformation.NewFromConfig(s.aws).ListStacks(ctx, in)
+		if err != nil {
+			return nil, fmt.Errorf("list the deleted stacks: %w", err)
+		}
+		for i, one := range out.StackSummaries {
+			name := aws.ToString(one.StackName)
+			if last[name] == nil || !aws.ToTime(one.CreationTime).Before(aws.ToTime(last[name].CreationTime)) {
+				last[name] = &out.StackSummaries[i]
+			}
+		}
+		return out.NextToken, nil
+	})
+}
+
 func (s *Session) missing(name string) error {
-	return refuse("check --region and --profile, or AWS_REGION and AWS_PROFILE", "no stack or cluster is named %q in account %s, %s", name, s.caller.AccountID, s.aws.Region)
+	return refuse("etcd-appliance list shows the clusters; check --region and --profile, or AWS_REGION and AWS_PROFILE", "no stack or cluster is named %q in account %s, %s", name, s.caller.AccountID, s.aws.Region)
 }
 
 func (k *stack) isCluster() bool {

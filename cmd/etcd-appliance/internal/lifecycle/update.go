@@ -75,7 +75,7 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	}
 	u.describePlan()
 	s.showFindings(&u.findings)
-	if yes, err := s.approves(ctx, operator.ConfirmUntil, "Update "+k.name+"?"); !yes {
+	if yes, err := s.approves(ctx, k.parameters, operator.ConfirmUntil, "Update "+k.name+"?"); !yes {
 		return err
 	}
 	return u.apply(ctx)

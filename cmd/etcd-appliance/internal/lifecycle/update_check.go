@@ -190,10 +190,12 @@ func (u *update) checkJoin(ctx context.Context) error {
 	if !u.changed("Join") || u.group.isEmpty() {
 		return nil
 	}
-	if err := u.checkNoMigration(ctx, u.stack, u.group); u.stack.parameters["Join"] != "" {
+	err := u.checkNoMigration(ctx, u.stack, u.group)
+	if u.stack.parameters["Join"] == "" && errors.Is(err, errMigrates) { // the setting was removed too early
+		return nil
+	}
+	if u.stack.parameters["Join"] != "" || err != nil {
 		return err
-	} else if err != nil { // the setting was removed too early
-		return nil //nolint:nilerr // and it is needed again
 	}
 	return u.object("create a new cluster for a migration: docs/migrate.md", "%s is a cluster of its own, so it cannot join another", u.stack.name)
 }

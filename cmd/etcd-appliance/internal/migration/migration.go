@@ -2,13 +2,10 @@
 package migration
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"strconv"
 	"time"
@@ -33,8 +30,7 @@ type Command struct {
 	Flags      *operator.Flags
 	CA         *operator.ExistingCA
 	NeedsGroup bool
-	In         io.Reader
-	Out        io.Writer
+	Terminal   *operator.Terminal
 }
 
 // Run gives an operation its ports, and runs it.
@@ -58,7 +54,9 @@ func (c *Command) Run(
 	etcd, web := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(settings)}), NewWebClient(settings)
 	defer etcd.Close()
 	defer web.Close()
-	m.Clock, m.Parallel, m.Person = archive.SystemClock{}, clusterview.Parallel, terminal{bufio.NewScanner(c.In), c.Out}
+	m.Clock, m.Parallel, m.Person = archive.SystemClock{}, clusterview.Parallel, c.Terminal
+	m.Yes = c.Terminal.Yes
+	operator.WaitsFor(ctx, "the members of the migration")
 	m.Cluster = effects.NewMigration(effects.Options{Etcd: etcd, Now: time.Now, WithTimeout: context.WithTimeout, Parallel: m.Parallel}, endpoints)
 	m.Join, m.Metrics, m.Archived = c.Config.Join, web.Metrics, c.Config.Archive != ""
 	if claim, err := connect.Claim(c.Config, cmp.Or(c.Config.ClusterName, c.Config.Group)); err == nil && c.NeedsGroup {
@@ -122,16 +120,4 @@ func (c *Command) explain(ctx context.Context, err error, endpoints []string) er
 		return cli.WithHint(err, "if the migration is not finished, set --join (Join of the stack) again: without it, the old members' CA is unknown")
 	}
 	return cli.WithHint(err, operator.AccessHint(ctx, err, refusal.Hint, endpoints...))
-}
-
-// terminal implements [operation.Asked].
-type terminal struct {
-	in  *bufio.Scanner
-	out io.Writer
-}
-
-func (t terminal) Say(line string) { fmt.Fprintln(t.out, line) }
-
-func (t terminal) Confirm(ctx context.Context, question string) bool {
-	return operator.ConfirmUntil(ctx, t.in, t.out, question)
 }

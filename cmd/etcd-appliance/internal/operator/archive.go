@@ -1,260 +1,68 @@
 package operator
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"slices"
 	"strings"
-	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/sys/unix"
-	"golang.org/x/term"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
-	"github.com/etcd-appliance/etcd-appliance/effects/archive/etcdclient"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
-// EtcdFlags are the flags for connections to a cluster. They have the same names as those of
-// etcdctl, whose variables are accepted too.
-type EtcdFlags struct {
-	endpoints endpoints
-	files     tlsfiles.Files
-	name      string // in the certificates of all members; empty: each has the address of its member
-	user      string
-	Dir       string // for temporary files
-	dirFlag   *pflag.Flag
-
-	// NoLocal excludes a server that merely listens on this host.
-	NoLocal bool
-}
-
-// Add adds the flags to those of a command.
-func (e *EtcdFlags) Add(flags *pflag.FlagSet) {
-	flags.Var(&e.endpoints, "endpoints", "client URLs of the cluster (default: the local member; elsewhere ETCDCTL_ENDPOINTS)")
-	flags.StringVar(&e.files.CA, "cacert", "", "CA bundle for verifying the members")
-	flags.StringVar(&e.files.Cert, "cert", "", "client certificate")
-	flags.StringVar(&e.files.Key, "key", "", "private key for --cert")
-	flags.StringVar(&e.name, "tls-server-name", "", "name to verify in server certificates")
-	_ = flags.MarkHidden("tls-server-name") // for the daemon
-	flags.StringVar(&e.user, "user", "", "USER:PASSWORD if authentication is enabled; the default password is ETCDCTL_PASSWORD")
-	flags.StringVar(&e.Dir, "spool-dir", "/var/tmp", "directory for temporary files, with space for the database; on a member, the default is its data directory")
-	e.dirFlag = flags.Lookup("spool-dir")
-}
-
-// Cluster is a running cluster that a command uses.
-type Cluster struct {
-	*etcdclient.Client
-	id      uint64
-	members []string // their client URLs
-}
-
-// String names the cluster and its members, for the first line of a command.
-func (c *Cluster) String() string {
-	return fmt.Sprintf("cluster %s at %s", archive.ClusterID(c.id), strings.Join(c.members, ", "))
-}
-
-// Named reports whether the operator has named a cluster. Otherwise it is that of this instance, if
-// there is one.
-func (e *EtcdFlags) Named() bool {
-	if len(e.endpoints) > 0 || remote != nil {
-		return true
-	}
-	c, err := DaemonHere()
-	if err == nil {
-		_, err = memberHere(&c)
-	}
-	if err == nil {
-		return false
-	}
-	others, wrong := etcdctlEndpoints()
-	return wrong != nil || len(others) > 0
-}
-
-// Open connects to the cluster, by default that of this instance.
-func (e *EtcdFlags) Open(ctx context.Context) (*Cluster, error) {
-	to, own, err := e.find(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c := &Cluster{Client: etcdclient.New(to), members: to.Endpoints}
-	state, err := c.State(ctx)
-	switch {
-	case err != nil:
-		err = cli.WithHint(fmt.Errorf("read from etcd at %s: %w", strings.Join(to.Endpoints, ", "), err), "check --endpoints, the certificates and --user")
-	case own != 0 && state.Cluster != own:
-		err = cli.WithHint(fmt.Errorf("the server at %s belongs to cluster %s, but this instance's data belongs to cluster %s",
-			to.Endpoints[0], archive.ClusterID(state.Cluster), archive.ClusterID(own)), "specify the members of the right cluster with --endpoints")
-	}
-	if err != nil {
-		c.Close()
-		return nil, err
-	}
-	c.id = state.Cluster
-	return c, nil
-}
-
-// find returns how to connect to the cluster. If it is that of this instance, own is its ID.
-func (e *EtcdFlags) find(ctx context.Context) (to etcdclient.Config, own uint64, err error) {
-	to.Dir = e.Dir
-	files := e.files
-	if remote != nil {
-		if files, err = e.connectStack(ctx, &to); err != nil {
-			return to, 0, err
-		}
-	} else if !e.Named() {
-		if own, err = e.connectHere(&to); err != nil {
-			return to, 0, err
-		}
-		to.Password = os.Getenv("ETCDCTL_PASSWORD")
-	} else {
-		named := e.endpoints
-		if len(named) == 0 {
-			if named, err = etcdctlEndpoints(); err != nil {
-				return to, 0, err
-			}
-		}
-		if slices.ContainsFunc(named, func(url string) bool { return !strings.HasPrefix(url, "http://") }) {
-			others := etcdctlFiles()
-			files = tlsfiles.Files{CA: cmp.Or(files.CA, others.CA), Cert: cmp.Or(files.Cert, others.Cert), Key: cmp.Or(files.Key, others.Key)}
-		}
-		to.Endpoints = named.urls(files != (tlsfiles.Files{}))
-		to.User, to.Password = etcdctlUser()
-	}
-	if files != (tlsfiles.Files{}) {
-		if to.TLS, err = clientTLS(files, e.name); err != nil {
-			return to, 0, cli.UsageError(cli.WithHint(err, "check --cacert, --cert and --key, or ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY"))
-		}
-	}
-	if e.user != "" {
-		var given bool
-		if to.User, to.Password, given = strings.Cut(e.user, ":"); !given {
-			to.Password = os.Getenv("ETCDCTL_PASSWORD")
-		}
-	}
-	return to, own, nil
-}
-
-// connectStack selects the members of the stack. Unless it returns certificate files, the stack's CA
-// key signs a certificate: the variables of etcdctl may be for another cluster.
-func (e *EtcdFlags) connectStack(ctx context.Context, to *etcdclient.Config) (files tlsfiles.Files, err error) {
-	c, err := DaemonHere()
-	if files = e.files; !c.HasAuthority() {
-		files = cmp.Or(files, etcdctlFiles())
-	}
-	c.TLS.Clients.CA = cmp.Or(c.TLS.Clients.CA, files.CA)
-	if to.Endpoints = e.endpoints.urls(c.TLS.Clients.CA != ""); err == nil && len(e.endpoints) == 0 {
-		to.Endpoints, err = remote.members(&c)
-	}
-	if err == nil && files == (tlsfiles.Files{}) {
-		to.TLS, err = ClientTLS(ctx, &c)
-	}
-	return files, err
-}
-
-// clientTLS returns the configuration for connections. Without a CA, it trusts those of the system,
-// as etcdctl does.
-func clientTLS(files tlsfiles.Files, name string) (*tls.Config, error) {
-	if err := files.Skipped(); err != nil {
-		fmt.Fprintln(os.Stderr, "warning:", err)
-	}
-	if files.CA == "" {
-		pair, err := files.Pair()
-		return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, ServerName: name}, err
-	}
-	identity, err := tlsfiles.Open(files)
-	if err != nil {
-		return nil, err
-	}
-	return identity.Client(name), nil
-}
-
-// DaemonHere reads the settings of the daemon of this instance, for commands that get none.
-func DaemonHere() (config.Config, error) {
-	var daemon config.Loader
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	daemon.AddSettings(flags, []config.Usage{{"config", ""}})
-	return daemon.Read(flags)
-}
-
-// connectHere selects the member of this instance, with the certificates of its daemon unless others
-// are given, and returns the ID of its cluster.
-func (e *EtcdFlags) connectHere(to *etcdclient.Config) (cluster uint64, err error) {
-	c, err := DaemonHere()
-	if err != nil {
-		return 0, err
-	}
-	if e.dirFlag != nil && !e.dirFlag.Changed && unix.Access(c.DataDir, unix.W_OK) == nil {
-		e.Dir, to.Dir = c.DataDir, c.DataDir // the root volume is small, and not encrypted
-	}
-	m, err := memberHere(&c)
-	if err != nil && !e.NoLocal {
-		c.TLS.Clients.CA = cmp.Or(e.files.CA, c.TLS.Clients.CA)
-		m, err = orLocal(&c, err)
-	}
-	if err != nil {
-		return 0, err
-	}
-	return m.cluster, m.connect(&c, to, e.files == (tlsfiles.Files{}))
-}
-
-func (m member) connect(c *config.Config, to *etcdclient.Config, ownFiles bool) (err error) {
-	to.Endpoints = []string{m.url}
-	if certificates := c.TLS.LateClient(); certificates != nil && ownFiles {
-		to.TLS, err = certificates()
-	}
-	return err
-}
-
-// OpenArchive opens the archive that the argument names, or that of the daemon of this instance.
-func OpenArchive(ctx context.Context, args []string) (*archive.Bucket, error) {
-	if len(args) > 0 {
-		return connect.ExistingArchive(ctx, args[0])
-	}
-	c, err := DaemonHere()
-	if err != nil {
-		return nil, err
-	}
-	if c.Archive == "" {
-		return nil, cli.WithHint(errors.New("the archive URL is required"),
-			"add a URL such as s3://my-backups/prod, use a --stack with an archive, or run this on an instance whose daemon has --archive")
-	}
-	return connect.ExistingArchive(ctx, c.Archive)
-}
-
-// URL returns that of an archive, for messages.
+// URL returns the URL of an archive, for messages.
 func URL(b *archive.Bucket) string { return "s3://" + strings.TrimSuffix(b.Name+"/"+b.Prefix, "/") }
 
-// ShowProgress prints a progress line if the output is a terminal. A total of 0 is unknown.
-func ShowProgress(w io.Writer) (progress archive.Progress, done func()) {
-	file, ok := w.(*os.File)
-	if !ok || !term.IsTerminal(int(file.Fd())) {
-		return func(string, int64, int64) {}, func() {}
+// IsURL distinguishes a location in S3 from a path or a name.
+func IsURL(location string) bool { return strings.Contains(location, "://") }
+
+// CheckURL checks the optional URL of an archive among the arguments of a command.
+func CheckURL(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 0:
+		return nil
+	case len(args) > 1:
+		return cli.WithHint(fmt.Errorf("%q is one argument too many", args[1]), "put quotes around a value with spaces: "+cmd.UseLine())
 	}
-	var last time.Time
-	return func(step string, now, total int64) {
-			if total == 0 {
-				fmt.Fprintf(w, "\r\x1b[K%s ...", step)
-			} else if time.Since(last) >= 100*time.Millisecond {
-				last = time.Now()
-				fmt.Fprintf(w, "\r\x1b[K%s: %d%%", step, 100*now/total)
-			}
-		}, func() {
-			fmt.Fprint(w, "\r\x1b[K")
-		}
+	if warning := config.QueryWarning(args[0]); warning != "" {
+		cmd.PrintErrln("warning: " + warning)
+	}
+	return connect.CheckLocation(args[0])
 }
 
-// UTC formats a time as --at accepts it.
-func UTC(t time.Time) string { return t.UTC().Format(time.DateTime) }
+// AddClusterID adds the flag that selects one of an archive's clusters.
+func AddClusterID(flags *pflag.FlagSet, cluster *string) {
+	flags.StringVar(cluster, "cluster-id", "", "cluster `ID`, as shown by archive list")
+	cli.Public.Set(flags, "cluster-id")
+}
 
-// Ago formats the age of data.
-func Ago(t time.Time) string { return max(0, time.Since(t)).Round(time.Second).String() + " ago" }
+// CheckArchive checks that a cluster can be archived, and restored. An error has a hint.
+func CheckArchive(ctx context.Context, store archive.Store) error {
+	fix, err := archive.Check(ctx, store)
+	if err != nil {
+		return cli.WithHint(err, fix)
+	}
+	return nil
+}
+
+// WarnAboutNewest warns if a restore of the newest data would be refused, or lack something.
+func WarnAboutNewest(ctx context.Context, w io.Writer, store archive.Store) {
+	plan, err := archive.NewPlan(ctx, store, archive.Target{})
+	if err != nil {
+		fmt.Fprintln(w, "warning:", err)
+		return
+	}
+	WarnIncomplete(w, plan)
+}
+
+// WarnIncomplete warns if the archive is damaged, or lacks what follows.
+func WarnIncomplete(w io.Writer, p *archive.Plan) {
+	for _, missing := range p.Missing() {
+		fmt.Fprintln(w, "warning:", missing)
+	}
+}

@@ -15,12 +15,3 @@ func ClusterHere(c *config.Config) archive.Etcd {
 	}
 	return etcdclient.New(to)
 }
-
-// ClusterOf returns the cluster of the archive that [OpenArchive] opens, if it is that of this instance.
-func ClusterOf(args []string) archive.Etcd {
-	c, err := DaemonHere()
-	if len(args) > 0 || err != nil {
-		return nil
-	}
-	return ClusterHere(&c)
-}

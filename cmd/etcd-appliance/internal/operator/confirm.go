@@ -54,6 +54,7 @@ func ConfirmDeletion(ctx context.Context, in *bufio.Scanner, out io.Writer, name
 
 // unlessInterrupted leaves read running after an interruption, because a read cannot be canceled.
 func unlessInterrupted(ctx context.Context, read func() bool) bool {
+	defer Hush(ctx)()
 	answer := make(chan bool, 1)
 	go func() { answer <- read() }()
 	select {

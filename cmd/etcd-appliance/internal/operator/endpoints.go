@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -13,6 +15,13 @@ import (
 // endpoints is the value of --endpoints, which takes what etcdctl takes: lists with commas, also
 // without http:// or https://.
 type endpoints []string
+
+func (e *endpoints) add(flags *pflag.FlagSet) {
+	flags.Var(e, "endpoints", "client `URLs` of members (default: the local member; elsewhere ETCDCTL_ENDPOINTS)")
+	for _, mark := range []cli.Mark{cli.Manual, cli.NamesCluster, cli.NeedsNoAWS} {
+		mark.Set(flags, "endpoints")
+	}
+}
 
 // Set implements [pflag.Value].
 func (e *endpoints) Set(text string) error {

@@ -27,6 +27,7 @@ func (e *ExistingCA) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&e.key, "ca-key", "", "`file` with its private key")
 	flags.StringVar(&e.peerCert, "peer-ca-cert", "", "`file` with the CA certificate for peer traffic (default: --ca-cert)")
 	flags.StringVar(&e.peerKey, "peer-ca-key", "", "`file` with its private key (default: --ca-key)")
+	cli.LocalFile.Set(flags, "ca-cert", "ca-key", "peer-ca-cert", "peer-ca-key")
 }
 
 // IsGiven reports whether any of the flags is set.

@@ -69,6 +69,7 @@ func (g Groups) Views() (views []clusterview.Group) {
 // AddAlso adds the flag that names the groups in other regions.
 func AddAlso(flags *pflag.FlagSet, also *[]string) {
 	flags.StringArrayVar(also, "also", nil, "the cluster's group in another region, as REGION=NAME; repeatable")
+	cli.Common.Set(flags, "also")
 }
 
 // OpenGroups returns the group of this region, and those of the flag --also. It makes no requests.
@@ -99,7 +100,7 @@ func (g Groups) Describe(ctx context.Context) ([]types.AutoScalingGroup, error) 
 		}
 		if len(found.AutoScalingGroups) == 0 {
 			return nil, cli.WithHint(fmt.Errorf("there is no auto-scaling group %s in %s", one.Name, one.clients.Region),
-				"aws autoscaling describe-auto-scaling-groups lists them; AWS_REGION sets the region")
+				"etcd-appliance list shows the clusters; --region or AWS_REGION sets the region")
 		}
 		all = append(all, found.AutoScalingGroups[0])
 	}

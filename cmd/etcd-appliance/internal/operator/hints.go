@@ -65,7 +65,7 @@ func ExplainArchive(err error) error {
 		return cli.WithHint(err, fix)
 	}
 	if errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserNotFound) || errors.Is(err, rpctypes.ErrUserEmpty) {
-		return cli.WithHint(err, "authentication is enabled: specify root's certificate with --cacert, --cert and --key, or its password with --user")
+		return cli.WithHint(err, "authentication is enabled: specify root's certificate with --trusted-ca-file, --cert-file and --key-file, or its password with --user")
 	}
 	return err
 }

@@ -1,5 +1,5 @@
-// Package operator has what the commands for operators share: they find members, connect to them,
-// explain errors and ask for confirmation.
+// Package operator has what the commands for operators share: their target, their terminal, the
+// connections to members, and hints for errors.
 package operator
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -28,13 +29,13 @@ type Flags struct {
 	Endpoints []string // client URLs, if they are given; [Flags.Config] sets them
 
 	endpoints endpoints
-	daemon    config.Loader
+	stack     *Stack
 }
 
 // Add adds --endpoints, and settings of the daemon.
 func (f *Flags) Add(flags *pflag.FlagSet, more ...config.Usage) {
-	flags.Var(&f.endpoints, "endpoints", "client URLs of members (default: the local member; elsewhere ETCDCTL_ENDPOINTS)")
-	f.daemon.AddSettings(flags, append([]config.Usage{
+	f.endpoints.add(flags)
+	config.AddSettings(flags, append([]config.Usage{
 		{"config", "the daemon's configuration file"},
 		{"data-dir", "the daemon's data directory"},
 		{"client-port", "etcd client port"},
@@ -44,13 +45,13 @@ func (f *Flags) Add(flags *pflag.FlagSet, more ...config.Usage) {
 		{"key-file", "private key for --cert-file"},
 		{"trusted-ca-file", "CA bundle for verifying the members"},
 		{"tls-server-name", "name to verify in server certificates"},
-	}, more...))
+	}, more...)...)
 }
 
-// Config returns the configuration of the daemon of this instance. With an error it returns what is
-// known without the file that cannot be read, or the defaults.
-func (f *Flags) Config(flags *pflag.FlagSet) (config.Config, error) {
-	c, err := f.daemon.Read(flags)
+// Config is [Target.Config], with the certificates of etcdctl where nothing else names any.
+func (f *Flags) Config(t *Target) (config.Config, error) {
+	c, err := t.Config()
+	f.stack = t.Stack
 	if c.DataDir == "" {
 		config.Flags(&c)
 	}
@@ -69,8 +70,8 @@ func (f *Flags) Members(c *config.Config) ([]string, error) {
 	if len(f.Endpoints) > 0 {
 		return f.Endpoints, nil
 	}
-	if remote != nil {
-		return remote.members(c)
+	if f.stack != nil {
+		return f.stack.members(c)
 	}
 	m, err := memberHere(c)
 	if err == nil {
@@ -107,18 +108,29 @@ func orLocal(c *config.Config, err error) (member, error) {
 	return member{url: scheme(c.TLS.Clients.CA != "") + address}, nil
 }
 
-// Connect returns the certificates with which a command connects to members, and their client URLs.
-func (f *Flags) Connect(ctx context.Context, flags *pflag.FlagSet) (*tls.Config, []string, error) {
-	c, err := f.Config(flags)
+// Connection is a way to the members of a cluster.
+type Connection struct {
+	*etcdv3.Etcd
+	Config    *config.Config
+	TLS       *tls.Config // nil without TLS
+	Endpoints []string
+}
+
+// Connect returns a client of the members, which the caller closes.
+func (f *Flags) Connect(ctx context.Context, t *Target) (*Connection, error) {
+	c, err := f.Config(t)
 	if err != nil {
-		return nil, nil, cli.UsageError(err)
+		return nil, err
 	}
 	tls, err := ClientTLS(ctx, &c)
 	if err != nil {
-		return nil, nil, cli.UsageError(err)
+		return nil, cli.UsageError(err)
 	}
 	members, err := f.Members(&c)
-	return tls, members, err
+	if err != nil {
+		return nil, err
+	}
+	return &Connection{etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)}), &c, tls, members}, nil
 }
 
 // member is the member whose data is on this instance.

@@ -31,7 +31,7 @@ func operatorConfig(t *testing.T, text string, args ...string) (Flags, config.Co
 	if err := flags.Parse(append(args, "--environment-file", path)); err != nil {
 		t.Fatal(err)
 	}
-	c, err := o.Config(flags)
+	c, err := o.Config(Here(flags))
 	return o, c, err
 }
 
@@ -159,7 +159,7 @@ func TestFlags_KeepsGivenSettingsIfEnvironmentFileIsUnreadable(t *testing.T) {
 	if err := flags.Parse([]string{"--environment-file", t.TempDir(), "--trusted-ca-file", "/ca.pem", "--endpoints", "10.0.0.1:2379"}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := o.Config(flags)
+	c, err := o.Config(Here(flags))
 	if err == nil || c.TLS.Clients.CA != "/ca.pem" || !slices.Equal(o.Endpoints, []string{"https://10.0.0.1:2379"}) {
 		t.Errorf("CA %q, endpoints %q, %v", c.TLS.Clients.CA, o.Endpoints, err)
 	}

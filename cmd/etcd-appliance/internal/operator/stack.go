@@ -32,50 +32,50 @@ const GroupPrefix = "etcd-cluster-"
 // Stack is the cluster that --stack names.
 type Stack struct {
 	Name, Region string
-	Group        string // empty if it no longer exists
+	Group        string            // empty if it no longer exists
+	Variables    map[string]string // of its daemons
+	IsDeleted    bool              // CloudFormation still lists it
 
 	clients   awsclient.Clients
 	instances []ec2types.Instance // that run, the oldest first
 }
 
-var remote *Stack
-
-// Remote returns the stack that the command has named. It is nil without one, and on its instances.
-func Remote() *Stack { return remote }
-
-// UseStack finds a cluster by the name of its CloudFormation stack, its own name, or its group's.
-// The settings come from the group and not from the log, to which many roles of an account may write.
-// here are the settings of this machine.
-func UseStack(ctx context.Context, name string, here *config.Config) error {
+// findStack returns nil on an instance of the stack, which has the settings here. The variables come
+// from the group and not from the log, to which many roles of an account may write.
+func findStack(ctx context.Context, name string, here *config.Config) (*Stack, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	settings, err := Settings(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s := &Stack{Name: name, Region: settings.Region}
+	s := &Stack{Name: name, Region: settings.Region, Variables: map[string]string{}}
 	group, err := s.findGroup(ctx)
 	if err != nil || group != nil && isHere(group, here) {
-		return err
+		return nil, err
 	}
-	variables := map[string]string{}
 	if group != nil {
 		s.Group = *group.AutoScalingGroupName
-		if variables, err = variablesOf(ctx, settings, group); err != nil {
-			return err
-		}
+		s.Variables, err = variablesOf(ctx, settings, group)
 	} else if cluster, err := config.ParseClusterName(strings.TrimPrefix(name, GroupPrefix)); err == nil {
-		variables["ETCD_APPLIANCE_LOG_GROUP"] = cloudwatch.GroupOf(cluster)
+		s.Variables["ETCD_APPLIANCE_LOG_GROUP"] = cloudwatch.GroupOf(cluster)
 	}
-	config.UseStack(name, variables)
-	remote = s
-	return s.Refresh(ctx)
+	if err == nil {
+		err = s.Refresh(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
 // Missing returns the error for a stack without a group.
 func (s *Stack) Missing() error {
+	if s.IsDeleted {
+		return cli.WithHint(fmt.Errorf("%s is deleted", s.Name), "etcd-appliance create "+cli.Quote(s.Name)+" brings it back, and etcd-appliance events shows what happened")
+	}
 	return cli.WithHint(fmt.Errorf("no stack, cluster or auto-scaling group is named %q in %s", s.Name, s.Region),
-		"check --region and --profile, or AWS_REGION and AWS_PROFILE; aws autoscaling describe-auto-scaling-groups lists the groups")
+		"etcd-appliance list shows the clusters; check --region and --profile, or AWS_REGION and AWS_PROFILE")
 }
 
 // findGroup refuses a name that fits two groups, because a command may terminate instances.
@@ -125,7 +125,7 @@ func variablesOf(ctx context.Context, settings aws.Config, g *types.AutoScalingG
 	}
 	if cmp.Or(v["ETCD_APPLIANCE_HOSTED_ZONE"], v["HOSTED_ZONE"], v["ETCD_APPLIANCE_BUCKET"]) == "" {
 		return nil, cli.WithHint(fmt.Errorf("the user data of the group %s has no etcd-appliance settings", *g.AutoScalingGroupName),
-			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: docs/operations.md#from-your-own-machine")
+			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: docs/group.md#commands")
 	}
 	v["ETCD_APPLIANCE_AUTHORITY_KEY"] = cmp.Or(v[effects.KeyTag], v["ETCD_APPLIANCE_AUTHORITY_KEY"]) // secure and rekey set the tag
 	v["ETCD_APPLIANCE_GROUP"] = *g.AutoScalingGroupName
@@ -198,6 +198,13 @@ func idsOf(instances []ec2types.Instance) (ids []string) {
 // Runs reports whether an instance of the group runs.
 func (s *Stack) Runs(id string) bool {
 	return slices.ContainsFunc(s.instances, func(i ec2types.Instance) bool { return aws.ToString(i.InstanceId) == id })
+}
+
+// HasAddress reports whether an address belongs to a running instance.
+func (s *Stack) HasAddress(address string) bool {
+	return slices.ContainsFunc(s.instances, func(i ec2types.Instance) bool {
+		return aws.ToString(i.PrivateIpAddress) == address || aws.ToString(i.PublicIpAddress) == address
+	})
 }
 
 // members returns the client URLs of the running instances.

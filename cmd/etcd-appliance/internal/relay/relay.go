@@ -55,6 +55,7 @@ func (c *Command) Run(ctx context.Context) (int, error) {
 	if c.dir == "" {
 		c.dir, c.outage = "/run/etcd-appliance-commands", 2*time.Minute
 	}
+	operator.WaitsFor(ctx, "an instance to respond through Systems Manager")
 	chosen, err := c.choose(ctx)
 	if err != nil {
 		return 0, err
@@ -63,6 +64,7 @@ func (c *Command) Run(ctx context.Context) (int, error) {
 	if !chosen.isResumable {
 		fmt.Fprintf(c.Err, "running on %s through Systems Manager\n", j.instance)
 	}
+	operator.WaitsFor(ctx, "the command on "+j.instance)
 	return j.follow(ctx, call(append([]string{"start", rand.Text(), c.By}, c.Args...)...))
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/unpack"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -17,9 +18,6 @@ import (
 
 // ErrOneMoment refuses to choose among the moments of a snapshot file.
 var ErrOneMoment = errors.New("--at, --revision, --cluster-id and --kept cannot be used with a snapshot file")
-
-// IsURL distinguishes a location in S3 from a path.
-func IsURL(location string) bool { return strings.Contains(location, "://") }
 
 // sameArchive reports whether two URLs name one archive.
 func sameArchive(a, b string) bool {
@@ -47,14 +45,14 @@ func (b *backup) id() string {
 }
 
 func (b *backup) open(ctx context.Context, token string) (none operation.Backup, err error) {
-	if !IsURL(b.location) {
+	if !operator.IsURL(b.location) {
 		file, err := os.Open(b.location)
 		if err != nil {
 			return none, err
 		}
 		return b.unpack(ctx, token, file)
 	}
-	store, err := connect.Archive(ctx, b.location)
+	store, err := connect.Archive(ctx, b.location, "")
 	if err != nil {
 		return none, err
 	}
@@ -64,7 +62,7 @@ func (b *backup) open(ctx context.Context, token string) (none operation.Backup,
 			return b.unpack(ctx, token, object)
 		}
 	}
-	if store, err = connect.ExistingArchive(ctx, b.location); err != nil {
+	if store, err = connect.ExistingArchive(ctx, b.location, ""); err != nil {
 		return none, err
 	}
 	return operation.Backup{Name: b.location, Archive: store}, nil
@@ -89,7 +87,7 @@ func (b *backup) unpack(ctx context.Context, token string, file io.ReadCloser) (
 		b.progress("unpack the snapshot", 0, 0)
 		switch err := unpack.Snapshot(ctx, file, path); {
 		case errors.Is(err, unpack.ErrNoSnapshot):
-			return cli.WithHint(err, "specify a file from etcdctl snapshot save or etcd-appliance restore --out; it may be packed with gzip, bzip2, xz, zstd, tar or zip")
+			return cli.WithHint(err, "specify a file from etcdctl snapshot save or etcd-appliance snapshot save; it may be packed with gzip, bzip2, xz, zstd, tar or zip")
 		case err != nil:
 			return err
 		}

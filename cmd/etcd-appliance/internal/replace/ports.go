@@ -5,11 +5,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"os/signal"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
@@ -32,24 +33,29 @@ type Command struct {
 	Version string // of this program
 	// AbandonSilent is passed on to [operation.Ports].
 	AbandonSilent bool
-	In            io.Reader
-	Out           io.Writer
+	Terminal      *operator.Terminal
+}
+
+// AddFlags adds the flag of both commands.
+func (c *Command) AddFlags(flags *pflag.FlagSet) {
+	flags.BoolVar(&c.AbandonSilent, "abandon-unreachable", false, "replace the cluster although unreachable members may still serve it")
 }
 
 // Recover runs [operation.Recover].
-func (c *Command) Recover(ctx context.Context, yes bool) (operation.Outcome, error) {
+func (c *Command) Recover(ctx context.Context) (operation.Outcome, error) {
 	members, err := operator.MembersTLS(ctx, c.Config)
 	if err != nil {
 		return operation.Outcome{}, cli.UsageError(err)
 	}
 	return c.run(ctx, members, func(ctx context.Context, p operation.Ports, _ *host) (operation.Outcome, error) {
-		return operation.Recover(ctx, p, yes)
+		return operation.Recover(ctx, p, c.Terminal.Yes)
 	})
 }
 
 // Restore runs [operation.Restore]. The location names a snapshot or another archive, or is empty.
 func (c *Command) Restore(ctx context.Context, q operation.RestoreRequest, location string) (operation.Outcome, error) {
 	members, _ := operator.MembersTLS(ctx, c.Config) // without them, the members only take longer to stop
+	q.Yes = c.Terminal.Yes
 	return c.run(ctx, members, func(ctx context.Context, p operation.Ports, h *host) (operation.Outcome, error) {
 		if location == "" || sameArchive(location, c.Config.Archive) {
 			return operation.Restore(ctx, p, q)
@@ -59,7 +65,7 @@ func (c *Command) Restore(ctx context.Context, q operation.RestoreRequest, locat
 		}
 		b := &backup{host: h, location: location, hasTarget: q.Target != archive.Target{}, progress: p.Person.Progress}
 		q.Backup, q.BackupID = b.open, b.id()
-		q.MayDiffer = q.MayDiffer || IsURL(location) && !b.hasTarget
+		q.MayDiffer = q.MayDiffer || operator.IsURL(location) && !b.hasTarget
 		outcome, err := operation.Restore(ctx, p, q)
 		return outcome, b.explain(err)
 	})
@@ -77,8 +83,7 @@ func (c *Command) run(ctx context.Context, members *tls.Config, do func(context.
 	h := &host{config: c.Config, version: c.Version, dir: datadir.Peek(c.Config.DataDir)}
 	peers, disk := peerport.New(peerport.Config{Port: c.Config.PeerPort, TLS: c.Config.TLS.LatePeer()}), h.Disk()
 	peers.PermitHTTP(c.Config.HasAuthority() && disk.Encryption.PlainClients())
-	terminal := newPerson(c.Config, c.In, c.Out)
-	defer terminal.clear()
+	terminal := &person{c.Terminal, operator.Progress(ctx), func(what string) { operator.WaitsFor(ctx, what) }}
 	p := operation.Ports{
 		Name: c.Cluster, PeerPort: c.Config.PeerPort, PeerTLS: c.Config.TLS.Peers.Cert != "",
 		Claim: claim, Regions: connect.Regions(c.Config, nil), AllRegions: len(c.Config.ActiveRegions) > 0, AbandonSilent: c.AbandonSilent,
@@ -90,7 +95,7 @@ func (c *Command) run(ctx context.Context, members *tls.Config, do func(context.
 		p.Regions = []effects.Region{{EC2: here, AutoScaling: here}}
 	}
 	if c.Config.Archive != "" {
-		p.Archive = connect.LateArchive(c.Config.Archive)
+		p.Archive = connect.LateArchive(c.Config.Archive, c.Config.ArchiveKey)
 	}
 	outcome, err := do(ctx, p, h)
 	return outcome, explain(ctx, err)

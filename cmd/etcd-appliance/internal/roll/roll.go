@@ -160,7 +160,7 @@ func (r *roller) prepare(ctx context.Context) error {
 	r.watch = newWatch(now)
 	isDone := r.begun == len(now.InService())
 	if r.Replace && isDone {
-		r.say("No instance is replaced, because all run etcd " + r.To.String() + ". To replace them anyway, see docs/operations.md#replace-an-instance")
+		r.say("No instance is replaced, because all run etcd " + r.To.String() + ". To replace them anyway, run etcd-appliance replace for each")
 	}
 	if r.Replace || isDone && !r.IsTaggedOtherwise {
 		return nil

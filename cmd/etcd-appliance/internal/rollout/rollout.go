@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
@@ -61,6 +62,7 @@ func (r *Rollout) Run(ctx context.Context, tags map[string]string, look Look) er
 		case time.Since(since) > r.Timeout:
 			return fmt.Errorf("no progress for %s", r.Timeout)
 		}
+		operator.WaitsFor(ctx, waitOf(p))
 		if n%looksPerReport == 0 {
 			r.sayReports(ctx)
 		}
@@ -68,6 +70,13 @@ func (r *Rollout) Run(ctx context.Context, tags map[string]string, look Look) er
 			return err
 		}
 	}
+}
+
+func waitOf(p Progress) string {
+	if p.Waiting != nil {
+		return "the members: " + p.Waiting.Error()
+	}
+	return "the next member to restart"
 }
 
 // sayReports prints each report of a daemon once. One of them names what blocks the change.

@@ -30,7 +30,7 @@ func (s *Snapshot) archive() *Archive {
 
 // archive returns the state of the archive from the leader's daemon. It is nil if that does not answer.
 func (v *Survey) archive() *Archive {
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if s.Archive != nil {
 			return s.Archive
 		}
@@ -57,7 +57,7 @@ func (s *Snapshot) verification() *Verification {
 
 // verification returns the newest verification that a daemon knows, or nil.
 func (v *Survey) verification() (newest *Verification) {
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if one := s.Verification; one != nil && (newest == nil || one.Time.After(newest.Time)) {
 			newest = one
 		}

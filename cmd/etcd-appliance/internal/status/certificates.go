@@ -75,7 +75,7 @@ func term(now time.Time, c Certificate) string {
 
 // expiring lists the certificates that expire soon or have expired, of all instances whose daemons answer.
 func (v *Survey) expiring(now time.Time) (lines []string) {
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		for _, c := range s.Certificates {
 			if grade(now, c) != Good {
 				lines = append(lines, s.Instance+" "+c.Setting+" "+c.File+" ("+c.Subject+") "+term(now, c))

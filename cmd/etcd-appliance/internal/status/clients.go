@@ -37,7 +37,7 @@ func (v *Survey) clients() Clients {
 	}
 	c := of(&v.Here)
 	serves := func(s *Status) bool { return s != &v.Here && s.Ready && of(s).Served.Is == states.Yes }
-	if slices.ContainsFunc(v.statuses(), serves) || slices.ContainsFunc(v.Members, func(m Member) bool { return m.read }) {
+	if slices.ContainsFunc(v.Statuses(), serves) || slices.ContainsFunc(v.Members, func(m Member) bool { return m.read }) {
 		c.Served.Is, c.Unserved = states.Yes, nil
 	}
 	return c

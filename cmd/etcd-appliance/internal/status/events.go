@@ -25,7 +25,7 @@ func (b *Board) events(seen *Survey, now time.Time) []viewEvent {
 	if b.StoredEvents != nil {
 		stored = slices.Clone(b.StoredEvents())
 	}
-	for _, s := range seen.statuses() {
+	for _, s := range seen.Statuses() {
 		live = append(live, s.Events...)
 		stored = slices.DeleteFunc(stored, func(e events.Event) bool { // a stored copy is redacted
 			return e.Instance == s.Instance && !e.Time.Before(s.Started)

@@ -90,7 +90,7 @@ func (v *Survey) rows(now time.Time) []row {
 	for i := range v.Members {
 		rows = append(rows, v.Members[i].row(now))
 	}
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if !slices.ContainsFunc(rows, func(r row) bool { return r.Name == s.Instance }) {
 			rows = append(rows, unlisted(s, s == &v.Here))
 		}
@@ -124,9 +124,17 @@ func (v *view) link(seen *Survey, host, port string) {
 		case a.Status != nil && !tunnel:
 			v.Members[i].Page = "http://" + net.JoinHostPort(a.Address, port) + "/"
 		case v.Hidden == "" && !v.Members[i].ended:
-			v.Hidden = "ssh -L 2382:127.0.0.1:" + port + " " + a.Address
+			v.Hidden = forwarding(&a, port)
 		}
 	}
+}
+
+// forwarding returns a command that forwards the local port 2382 to a daemon. The stack has no SSH.
+func forwarding(a *Agent, port string) string {
+	if states.IsInstanceID(a.Instance) && isHost(a.Instance) {
+		return "aws ssm start-session --target " + a.Instance + " --document-name AWS-StartPortForwardingSession --parameters localPortNumber=2382,portNumber=" + port
+	}
+	return "ssh -L 2382:127.0.0.1:" + port + " " + a.Address
 }
 
 // hostName matches names that mean nothing else to a shell or to ssh.

@@ -75,7 +75,7 @@ func (b *Board) view(ctx context.Context, s *Snapshot, host string) view {
 	here, now := b.Status(s), b.Now()
 	seen := b.survey.latest(ctx, b, here)
 	v := view{
-		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: docs.Report(string(seen.Verdict.Report)), Problems: seen.others(), Docs: docs.Reports,
+		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: seen.adviceFor(seen.Verdict.Report), Problems: seen.others(), Docs: docs.Reports,
 		Members: seen.rows(now), Sections: seen.sections(now), State: here.State, Edges: []string{}, Decisions: []viewDecision{},
 	}
 	v.Events = b.events(seen, now)
@@ -109,7 +109,7 @@ func (v *Survey) others() []viewProblem {
 		}
 		one := viewProblem{Text: p.String()}
 		if p.Code != v.Verdict.Report { // else it is shown already
-			one.Advice = docs.Report(string(p.Code))
+			one.Advice = v.adviceFor(p.Code)
 		}
 		list = append(list, one)
 	}

@@ -27,7 +27,7 @@ func (s *Snapshot) rejected() *Rejected {
 // because anything that reaches the port can cause them.
 func (v *Survey) notices() (list []string) {
 	var causes []string
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if r := s.Rejected; r != nil && !slices.Contains(causes, r.Why) {
 			causes = append(causes, r.Why)
 			list = append(list, fmt.Sprintf("the client at %s could not connect to %s %s ago: %s", r.From, s.Instance, ago(s.At, r.At), r.Why))

@@ -125,8 +125,8 @@ func (s *Surveyor) askOthers(ctx context.Context, here *Status, port string) []A
 	return others
 }
 
-// statuses returns the status of each daemon that answers, the local one first.
-func (v *Survey) statuses() []*Status {
+// Statuses returns the status of each daemon that answers, the local one first.
+func (v *Survey) Statuses() []*Status {
 	statuses := []*Status{&v.Here}
 	for i := range v.Others {
 		if v.Others[i].Status != nil {
@@ -139,7 +139,7 @@ func (v *Survey) statuses() []*Status {
 // merge takes the member list from the daemon of the leader, because it has checked all members. An instance that is not a member yet takes it
 // from any cluster of its group. Missing values come from the daemon of the member itself.
 func (v *Survey) merge() {
-	statuses := v.statuses()
+	statuses := v.Statuses()
 	best := &v.Here
 	for _, s := range statuses {
 		if s.Member.Role == Leader && s.Members.Known.Is == states.Yes && (s.Members.ID == v.Here.Members.ID || v.Here.Members.ID == "") {
@@ -223,7 +223,7 @@ func (v *Survey) judge() {
 	if !here.Ready && here.NotReady != alarmed(here.Member.Alarm) { // judgeAlarms names the alarm once for all members
 		v.notReady(here)
 	}
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if s != here {
 			v.judgeOther(s)
 		}
@@ -253,6 +253,7 @@ func (v *Survey) judge() {
 		v.badMembers(true, "%s", v.Verdict.Cause)
 	}
 	v.Verdict.Remedy = v.remedyOf(v.Verdict.names)
+	v.announceRecovery()
 	v.Healthy, v.Notices = len(v.found) == 0, v.notices()
 }
 
@@ -338,7 +339,7 @@ const groupAge = 5 * time.Minute
 // daemon of a follower does not read the group.
 func (v *Survey) group() (g *Group, current bool) {
 	g = &v.Here.Group
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if at := s.Group.At; at != nil && (g.At == nil || at.After(*g.At)) {
 			g = &s.Group
 		}
@@ -372,7 +373,7 @@ func (v *Survey) judgeOther(s *Status) {
 
 // dns returns the DNS status from the leader's daemon, because only that one compares the records. If it does not answer, it is the local one.
 func (v *Survey) dns() DNS {
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if s.DNS.Drift.Is != states.Unknown {
 			return s.DNS
 		}

@@ -161,12 +161,12 @@ func beginning(s states.State) string {
 
 // changing says who changes its etcd. It is empty if every instance runs the version that it should.
 func (v *Survey) changing() string {
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if l := s.Upgrade.Lock; l != nil {
 			return l.Owner + " " + cmp.Or(l.Work, "holds the upgrade lock") + "."
 		}
 	}
-	for _, s := range v.statuses() {
+	for _, s := range v.Statuses() {
 		if s.Etcd.Changing && s.Etcd.Running != "" {
 			return s.Instance + " waits to change from etcd " + s.Etcd.Running + " to " + s.Etcd.Wanted + "."
 		}

@@ -1,22 +1,18 @@
-package main
+package migration
 
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/migration"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
@@ -27,47 +23,33 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
+// The settings of a migration, as flags.
 var (
-	joinUsage     = config.Usage{"join", "members of the existing cluster"}
-	peerPortUsage = config.Usage{"peer-port", "etcd's port for peers"}
+	JoinUsage     = config.Usage{"join", "members of the existing cluster"}
+	PeerPortUsage = config.Usage{"peer-port", "etcd's port for peers"}
 )
 
-func preflightJoin(cmd *cobra.Command, o *operator.Flags, ca *operator.ExistingCA, asJSON bool) error {
-	c, err := o.Config(cmd.Flags())
-	if err == nil && len(c.Join) == 0 {
-		err = cli.WithHint(errors.New(`required flag "to" not set`), "use --to X.Y before an upgrade, or --join HOSTS before a migration")
-	}
-	if err != nil {
-		return cli.UsageError(err)
-	}
-	checks, err := checkJoin(cmd.Context(), &c, ca)
-	if err != nil {
-		return err
-	}
-	return report(cmd.OutOrStdout(), checks, asJSON)
-}
-
-// checkJoin checks whether the group can join the cluster of --join. It changes nothing.
-func checkJoin(ctx context.Context, c *config.Config, ca *operator.ExistingCA) ([]preflight.Check, error) {
+// Check checks whether the group can join the cluster of --join. It changes nothing.
+func Check(ctx context.Context, stack *operator.Stack, c *config.Config, ca *operator.ExistingCA) ([]preflight.Check, error) {
 	clients, peers, err := joinTLS(ctx, c, ca)
 	if err != nil {
 		return nil, err
 	}
-	e := preflight.Existing{PeerPort: c.PeerPort, PeerTLS: peers != nil, Instances: joiningDaemons(ctx, c)}
+	e := preflight.Existing{PeerPort: c.PeerPort, PeerTLS: peers != nil, Instances: joiningDaemons(ctx, stack, c)}
 	var addresses []string
 	for i := range e.Instances {
 		addresses = append(addresses, e.Instances[i].Address)
 	}
 	etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(clients), Change: time.Minute}) // a hash reads the whole database
 	defer etcd.Close()
-	endpoints := migration.ClientURLs(c, clients != nil, c.Join...)
+	endpoints := ClientURLs(c, clients != nil, c.Join...)
 	list, err := etcd.Members(ctx, endpoints)
 	if e.ListErr = err; err != nil {
 		return preflight.JoinChecks(&e), nil
 	}
 	_, _, e.RootErr = etcd.Roles(ctx, endpoints, "root")
 	port := peerport.New(peerport.Config{Port: c.PeerPort, TLS: peers})
-	web := migration.NewWebClient(clients)
+	web := NewWebClient(clients)
 	defer web.Close()
 	var healthy []string
 	for _, m := range list.Members {
@@ -131,11 +113,11 @@ func readSettings(ctx context.Context, web *etcdv2.Etcd, o *preflight.Outsider) 
 
 // joiningDaemons returns the current status of the daemons with --join: all of a stack, or else that
 // of this instance. The checks report it if there is none.
-func joiningDaemons(ctx context.Context, c *config.Config) (list []status.Status) {
-	if operator.Remote() == nil {
+func joiningDaemons(ctx context.Context, stack *operator.Stack, c *config.Config) (list []status.Status) {
+	if stack == nil {
 		here, _ := operator.AskDaemon(ctx, c)
 		list = append(list, here)
-	} else if v, err := remoteSurvey(c)(ctx); err == nil && operator.Remote().Runs(v.Here.Instance) {
+	} else if v, err := look.InCloudWatch(stack, c)(ctx); err == nil && stack.Runs(v.Here.Instance) {
 		list = append(list, v.Here)
 		for _, other := range v.Others {
 			list = append(list, *other.Status)

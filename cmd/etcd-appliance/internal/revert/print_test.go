@@ -1,9 +1,8 @@
-package main
+package revert
 
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +32,7 @@ func TestRevert_SaysWhatHappenedAndHowToContinue(t *testing.T) {
 	} {
 		var out strings.Builder
 		at := archive.Target{Time: time.Date(2026, 12, 17, 10, 32, 0, 5, time.UTC)}
-		p := revertPrinter{out: &out, at: "90m", request: operation.RevertRequest{Target: at, Apply: c.result.Applied || c.err != nil}}
+		p := printer{out: &out, at: "90m", request: operation.RevertRequest{Target: at, Apply: c.result.Applied || c.err != nil}}
 		err := p.finish(c.result, c.err)
 		if err != nil {
 			fmt.Fprintf(&out, "%v; %s", err, cli.HintOf(err))
@@ -41,21 +40,5 @@ func TestRevert_SaysWhatHappenedAndHowToContinue(t *testing.T) {
 		if (err != nil) != (c.err != nil) || !strings.Contains(out.String(), c.says) {
 			t.Errorf("want %q and the error %v, got %q", c.says, c.err, &out)
 		}
-	}
-}
-
-func TestRevert_KeepsEachPrefix(t *testing.T) {
-	cmd := newRevertCommand()
-	err := cmd.ParseFlags([]string{"--prefix=a,b", "--prefix=c"})
-	if got := *cmd.Flag("prefix").Value.(*repeatedString); err != nil || !slices.Equal(got, []string{"a,b", "c"}) {
-		t.Errorf("%q: %v", got, err)
-	}
-}
-
-func TestRevert_RefusesToSelectAllKeysByDefault(t *testing.T) {
-	cmd := newRevertCommand()
-	cmd.SetContext(t.Context())
-	if err := cmd.RunE(cmd, []string{"no archive"}); err == nil || err.Error() != "no keys selected" {
-		t.Errorf("got %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package tlschange
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -32,7 +33,7 @@ func TestRekey_WaitsForMissingMembers(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	r := rekeyer{
-		change: change{etcd: &growingEtcd{alone: 2}, rollout: rollout.Rollout{Timeout: time.Minute}, out: &out, shown: map[string]string{}},
+		change: change{etcd: &growingEtcd{alone: 2}, rollout: rollout.Rollout{Timeout: time.Minute}, Terminal: &operator.Terminal{Out: &out}, shown: map[string]string{}},
 		wanted: 3,
 	}
 	r.inspect = r.trustOf

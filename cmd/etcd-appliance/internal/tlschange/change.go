@@ -1,17 +1,16 @@
-package main
+// Package tlschange changes how a running cluster uses TLS, for secure and rekey.
+package tlschange
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
@@ -23,47 +22,26 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// changeFlags are the flags of the commands that change how a running cluster uses TLS.
-type changeFlags struct {
-	yes, cancel bool
+// Flags are the flags of both commands.
+type Flags struct {
+	cancel      bool
 	stepTimeout time.Duration
 	also        []string // groups in other regions, as region=name
 	members     operator.Flags
-	observing
 }
 
-func (f *changeFlags) addFlags(flags *pflag.FlagSet) {
+// Add adds the flags.
+func (f *Flags) Add(flags *pflag.FlagSet) {
+	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
 	f.members.Add(flags, config.Usage{"group", "auto-scaling group name (default: this instance's)"})
-	operator.AddAlso(flags, &f.also)
-	config.DurationVar(flags, &f.stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
-	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	addCancel(flags, &f.cancel)
-	f.addQueryFlag(flags)
 }
 
-func addCancel(flags *pflag.FlagSet, cancel *bool) {
-	flags.BoolVar(cancel, "cancel", false, "take the change back, unless a member has begun it")
-}
-
-// start runs a command with the configuration of the daemon of this instance, if that passes the check.
-func (f *changeFlags) start(cmd *cobra.Command, check func(*config.Config) error, run func(context.Context, *config.Config, io.Reader, io.Writer) error) error {
-	c, err := f.members.Config(cmd.Flags())
+func (f *Flags) config(ctx context.Context, call *command.Call) (config.Config, error) {
+	c, err := f.members.Config(call.Target)
 	if err == nil {
-		err = operator.FindGroup(cmd.Context(), &c)
+		err = operator.NeedGroup(ctx, &c)
 	}
-	if err == nil && c.Group == "" {
-		err = cli.WithHint(errors.New("no auto-scaling group specified"), "specify it with --group, or the cluster with --stack")
-	}
-	if err == nil {
-		err = check(&c)
-	}
-	if err != nil {
-		return cli.UsageError(err)
-	}
-	if err := f.findObserver(cmd); err != nil {
-		return err
-	}
-	return run(cmd.Context(), &c, cmd.InOrStdin(), cmd.OutOrStdout())
+	return c, err
 }
 
 // change changes how a running cluster uses TLS: it sets tags of the groups, which the daemons read, and shows the progress.
@@ -73,28 +51,26 @@ type change struct {
 	endpoints []string
 	groups    operator.Groups
 	rollout   rollout.Rollout
-	out       io.Writer
+	*operator.Terminal
 
 	inspect func(context.Context, *states.Member) string // says how a member uses TLS
 	shown   map[string]string                            // the same, by member
 }
 
-var errCanceled = errors.New("canceled: nothing was changed")
-
 // begin finds the groups and the members. The caller calls end after the change.
-func (s *change) begin(ctx context.Context, c *config.Config, f *changeFlags, usesTLS bool, out io.Writer) (end func(), err error) {
+func (s *change) begin(ctx context.Context, call *command.Call, c *config.Config, f *Flags, usesTLS bool) (end func(), err error) {
 	if s.groups, err = operator.OpenGroups(ctx, c.Group, f.also); err != nil {
 		return nil, err
 	}
 	if _, err := s.groups.Describe(ctx); err != nil {
 		return nil, err
 	}
-	s.out, s.shown = out, map[string]string{}
+	s.Terminal, s.shown = call.Terminal, map[string]string{}
 	s.rollout = rollout.Rollout{
-		Tag: s.order, Daemons: rollout.Daemons(c, s.groups, f.observer == nil), Say: func(line string) { fmt.Fprintln(out, line) },
+		Tag: s.order, Daemons: rollout.Daemons(c, s.groups, call.Observer == nil), Say: s.Say,
 		Timeout: f.stepTimeout, Pause: time.Second,
 	}
-	if s.observer = f.observer; s.observer != nil {
+	if s.observer = call.Observer; s.observer != nil {
 		return func() {}, nil
 	}
 	var client tlsfiles.Source
@@ -114,8 +90,9 @@ func (s *change) begin(ctx context.Context, c *config.Config, f *changeFlags, us
 }
 
 // confirmed shows what will happen, and asks for confirmation.
-func (s *change) confirmed(ctx context.Context, plan string, in io.Reader) bool {
-	return operator.ConfirmUntil(ctx, bufio.NewScanner(in), s.out, fmt.Sprintf("%s\nContinue with the group %s?", plan, s.groups[0].Name))
+func (s *change) confirmed(ctx context.Context, plan string) bool {
+	s.Say(plan)
+	return s.Confirm(ctx, "Continue with the group "+s.groups[0].Name+"?")
 }
 
 // order sets the tags that the daemons read.
@@ -123,9 +100,9 @@ func (s *change) order(ctx context.Context, tags map[string]string) error {
 	if err := s.groups.Tag(ctx, tags); err != nil {
 		return err
 	}
-	fmt.Fprintln(s.out, "The group's tags are set.")
+	fmt.Fprintln(s.Out, "The group's tags are set.")
 	_, err := s.announcement().Through(ctx, s.observer)
-	operator.WarnUnannounced(s.out, err)
+	operator.WarnUnannounced(s.Out, err)
 	return nil
 }
 
@@ -142,7 +119,7 @@ func (s *change) look(ctx context.Context) ([]states.Member, error) {
 		m := &list.Members[i]
 		if now := list.TLS[m.ID]; now != "" && s.shown[m.Key()] != now {
 			s.shown[m.Key()] = now
-			fmt.Fprintf(s.out, "%s  %s: %s\n", time.Now().UTC().Format(time.TimeOnly), m.Key(), now)
+			fmt.Fprintf(s.Out, "%s  %s: %s\n", time.Now().UTC().Format(time.TimeOnly), m.Key(), now)
 		}
 	}
 	return list.Members, nil
@@ -172,6 +149,9 @@ func (s *change) apply(ctx context.Context, tags map[string]string, done func([]
 
 // takeBack sets the tags for what all members still have, as inspect says it.
 func (s *change) takeBack(ctx context.Context, had string, tags map[string]string) error {
+	if s.StopsAt("The group's tags are set back, so that all members keep this: " + had) {
+		return nil
+	}
 	err := s.rollout.TakeBack(ctx, had, tags, func(ctx context.Context) (state rollout.State, err error) {
 		members, err := s.look(ctx)
 		records, lockErr := s.locks().Through(ctx, s.observer)
@@ -184,7 +164,7 @@ func (s *change) takeBack(ctx context.Context, had string, tags map[string]strin
 		return state, cmp.Or(err, lockErr)
 	})
 	if err == nil {
-		fmt.Fprintln(s.out, "The change is taken back, and no member has changed.")
+		fmt.Fprintln(s.Out, "The change is taken back, and no member has changed.")
 	}
 	return err
 }

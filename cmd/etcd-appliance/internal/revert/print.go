@@ -1,4 +1,4 @@
-package main
+package revert
 
 import (
 	"errors"
@@ -11,46 +11,46 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
-// revertPrinter implements [operation.RevertOutput].
-type revertPrinter struct {
+// printer implements [operation.RevertOutput].
+type printer struct {
 	out, errOut io.Writer
 	request     operation.RevertRequest
 	at          string // as it was typed
 }
 
-func (p *revertPrinter) Warn(text string) { fmt.Fprintln(p.errOut, "warning:", text) }
+func (p *printer) Warn(text string) { fmt.Fprintln(p.errOut, "warning:", text) }
 
-func (p *revertPrinter) Compare(source *archive.Plan, revision int64) {
+func (p *printer) Compare(source *archive.Plan, revision int64) {
 	fmt.Fprintf(p.out, "compared with revision %d of %s UTC\n", source.Revision, operator.UTC(source.Time))
 	if p.request.Apply { // a process that is killed prints no hint
 		fmt.Fprintf(p.errOut, "later writes are kept, as with %s\n", p.samePlan(revision))
 	}
 }
 
-func (p *revertPrinter) Change(d archive.Difference) {
-	switch key, then, now := readable([]byte(d.Key)), d.Then.GetValue(), d.Now.GetValue(); {
+func (p *printer) Change(d archive.Difference) {
+	switch key, then, now := cli.Readable([]byte(d.Key)), d.Then.GetValue(), d.Now.GetValue(); {
 	case d.Now == nil:
-		fmt.Fprintf(p.out, "+ %s = %s\n", key, readable(then))
+		fmt.Fprintf(p.out, "+ %s = %s\n", key, cli.Readable(then))
 	case d.Then == nil:
-		fmt.Fprintf(p.out, "- %s (now %s)\n", key, readable(now))
+		fmt.Fprintf(p.out, "- %s (now %s)\n", key, cli.Readable(now))
 	case d.Leased():
-		fmt.Fprintf(p.out, "~ %s = %s (now %s, with a lease)\n", key, readable(then), readable(now))
+		fmt.Fprintf(p.out, "~ %s = %s (now %s, with a lease)\n", key, cli.Readable(then), cli.Readable(now))
 	default:
-		fmt.Fprintf(p.out, "~ %s = %s (now %s)\n", key, readable(then), readable(now))
+		fmt.Fprintf(p.out, "~ %s = %s (now %s)\n", key, cli.Readable(then), cli.Readable(now))
 	}
 }
 
-func (p *revertPrinter) Skip(key, why string) {
-	fmt.Fprintf(p.out, "  %s: ignored, because %s\n", readable([]byte(key)), why)
+func (p *printer) Skip(key, why string) {
+	fmt.Fprintf(p.out, "  %s: ignored, because %s\n", cli.Readable([]byte(key)), why)
 }
 
-func (p *revertPrinter) Fail(key string, why error) {
-	fmt.Fprintf(p.out, "  %s: not reverted: %v\n", readable([]byte(key)), why)
+func (p *printer) Fail(key string, why error) {
+	fmt.Fprintf(p.out, "  %s: not reverted: %v\n", cli.Readable([]byte(key)), why)
 }
 
 // samePlan returns the flags with which another run makes the same plan. A time such as 90m would
 // be a later one then.
-func (p *revertPrinter) samePlan(revision int64) string {
+func (p *printer) samePlan(revision int64) string {
 	flags := fmt.Sprintf("--keep-after %d", revision)
 	if at := operator.UTC(p.request.Target.Time); at != p.at { // the archive has whole seconds
 		flags += " --at '" + at + "'"
@@ -59,9 +59,9 @@ func (p *revertPrinter) samePlan(revision int64) string {
 }
 
 // finish prints the result, or returns it as an error.
-func (p *revertPrinter) finish(r operation.RevertResult, err error) error {
+func (p *printer) finish(r operation.RevertResult, err error) error {
 	all := r.Restored + r.Deleted
-	keys := plural(all, "key", "keys")
+	keys := cli.Plural(all, "key", "keys")
 	counts := fmt.Sprintf("%d restored, %d deleted, %d skipped", r.Restored, r.Deleted, r.Skipped)
 	if r.Already > 0 {
 		counts += fmt.Sprintf(", %d already reverted", r.Already)
@@ -91,13 +91,13 @@ func (p *revertPrinter) finish(r operation.RevertResult, err error) error {
 }
 
 // explainUnchanged explains an error from before the first write.
-func (p *revertPrinter) explainUnchanged(err error, resumed bool) error {
+func (p *printer) explainUnchanged(err error, resumed bool) error {
 	if p.request.Apply {
 		err = fmt.Errorf("nothing was changed: %w", err)
 	}
 	switch {
 	case errors.Is(err, operation.ErrRevertForeign):
-		return cli.WithHint(err, "check --cluster-id, --endpoints and the URL; etcd-appliance restore --out writes all old values to a file")
+		return cli.WithHint(err, "check --cluster-id, --endpoints and the URL; etcd-appliance snapshot save --at writes all old values to a file")
 	case errors.Is(err, archive.ErrCompacted) && resumed:
 		return cli.WithHint(err, "run the command with --again, and without --apply, and check the new plan: it also reverts what clients wrote meanwhile")
 	case errors.Is(err, archive.ErrCompacted) && p.request.KeepAfter > 0:

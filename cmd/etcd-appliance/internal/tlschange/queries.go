@@ -1,4 +1,4 @@
-package main
+package tlschange
 
 import (
 	"context"
@@ -15,7 +15,7 @@ const queryTimeout = 10 * time.Second
 
 // respond prints the result of a query. These are all the requests that a change sends to etcd.
 func (s *change) respond(ctx context.Context, name string) error {
-	return relay.Respond(ctx, s.out, name, s.members(), s.versions(), s.locks(), s.announcement())
+	return relay.Respond(ctx, s.Out, name, s.members(), s.versions(), s.locks(), s.announcement())
 }
 
 type inspectedMembers struct {

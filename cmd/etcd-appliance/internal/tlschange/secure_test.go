@@ -1,4 +1,4 @@
-package main
+package tlschange
 
 import (
 	"context"
@@ -30,12 +30,12 @@ func (c oldCluster) Status(context.Context, string) (effects.EtcdStatus, error) 
 func TestSecure_RefusesOldVersions(t *testing.T) {
 	for version, want := range map[states.Version]string{
 		{Major: 3, Minor: 4, Patch: 16}: "roll --to 3.5",
-		{Major: 3, Minor: 5, Patch: 3}:  errCanceled.Error(), // it asks, and there is no answer
+		{Major: 3, Minor: 5, Patch: 3}:  operator.ErrCanceled.Error(), // it asks, and there is no answer
 	} {
 		s := securer{target: states.PeersEncrypted}
-		s.etcd, s.endpoints, s.out, s.shown = oldCluster{version: version}, []string{"http://10.0.0.1:2379"}, io.Discard, map[string]string{}
+		s.etcd, s.endpoints, s.Terminal, s.shown = oldCluster{version: version}, []string{"http://10.0.0.1:2379"}, &operator.Terminal{In: strings.NewReader(""), Out: io.Discard}, map[string]string{}
 		s.groups, s.inspect = make(operator.Groups, 1), encryptionOf
-		err := s.run(t.Context(), false, strings.NewReader(""))
+		err := s.run(t.Context())
 		if err == nil || !strings.Contains(err.Error()+cli.HintOf(err), want) {
 			t.Errorf("%s: %v, want %q", version, err, want)
 		}

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+)
+
+func newArchiveRunCommand() *cobra.Command {
+	var e operator.EtcdFlags
+	var writer archive.Config
+	cmd := command.New(&cobra.Command{
+		Use:   "run s3://BUCKET/PREFIX",
+		Short: "continuously archive a cluster to S3",
+		Long: `Upload a full snapshot every hour and incremental changes every 5 seconds. Use
+etcd-appliance restore to restore any archived revision.
+
+The command connects as an etcd client and needs no access to the etcd hosts. It
+is stateless, so it can resume on any machine. If authentication is enabled,
+connect as root.`,
+		Example: "  etcd-appliance archive run --stack prod s3://my-backups/prod\n" +
+			"  etcd-appliance archive run --endpoints http://10.0.0.11:2379 s3://my-backups/prod",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.WithHint(errors.New("the archive URL is required"), "add it: "+cmd.UseLine())
+			}
+			return operator.CheckURL(cmd, args)
+		},
+	}, command.Is{Runs: command.InNetwork, Endless: true}, func(whole context.Context, c *command.Call) error {
+		settings, _ := c.Config() // it needs no daemon
+		url := c.Args[0]
+		store := connect.LateArchive(url, settings.ArchiveKey)
+		// Report mistakes in the settings immediately, instead of as repeated warnings.
+		cluster, err := e.Open(whole, c.Target)
+		if err != nil {
+			return err
+		}
+		defer cluster.Close()
+		ctx, stop := context.WithCancelCause(whole)
+		defer stop(nil)
+		writer.Etcd, writer.Store, writer.Log = permitted{cluster, stop}, store, cli.NewLogger("auto", "info", c.Err)
+		writer.Log.Info().Msgf("archive: writing %s to %s", cluster, url)
+		writer.Temp = func() (archive.File, error) { return archive.TempFile(e.Dir) }
+		if err := operator.CheckArchive(whole, store); err != nil && !archive.IsOutage(err) {
+			return fmt.Errorf("%s: %w", url, err)
+		}
+		if archive.NewWriter(writer).Run(ctx); whole.Err() != nil {
+			return nil
+		}
+		return cli.WithHint(fmt.Errorf("the cluster cannot be archived: %w", context.Cause(ctx)), "connect as a user with the role root")
+	})
+	config.DurationVar(cmd.Flags(), &writer.Interval, "interval", 5*time.Second, "maximum time between uploads")
+	config.DurationVar(cmd.Flags(), &writer.SnapshotInterval, "snapshot-interval", time.Hour, "time between full snapshots")
+	e.Add(cmd.Flags())
+	return cmd
+}
+
+// permitted ends archive run if etcd denies what only root may do. The writer would retry forever, and
+// the process would look like a backup.
+type permitted struct {
+	*operator.Cluster
+	stop context.CancelCauseFunc
+}
+
+func (p permitted) check(err error) error {
+	if err != nil && strings.Contains(err.Error(), "etcdserver: permission denied") { // the client wraps it in several ways
+		p.stop(err)
+	}
+	return err
+}
+
+func (p permitted) State(ctx context.Context) (archive.State, error) {
+	state, err := p.Cluster.State(ctx)
+	return state, p.check(err)
+}
+
+func (p permitted) Snapshot(ctx context.Context) (archive.Database, error) {
+	database, err := p.Cluster.Snapshot(ctx)
+	return database, p.check(err)
+}
+
+func (p permitted) HashKV(ctx context.Context, revision, compact int64) (archive.Hash, error) {
+	hash, err := p.Cluster.HashKV(ctx, revision, compact)
+	return hash, p.check(err)
+}

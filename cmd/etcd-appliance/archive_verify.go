@@ -1,0 +1,102 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive/etcdclient"
+)
+
+// verifyFlags are the flags of archive verify.
+type verifyFlags struct {
+	etcd    operator.EtcdFlags
+	cluster string
+	repair  bool
+}
+
+func newArchiveVerifyCommand() *cobra.Command {
+	var f verifyFlags
+	cmd := command.New(&cobra.Command{
+		Use:   "verify [CLUSTER | s3://BUCKET/PREFIX]",
+		Short: "rebuild the latest revision from S3 and verify it",
+		Long: `Rebuild the latest revision from S3. Verify that all checksums match, that no
+revision is missing, and that replaying the changes onto an older full snapshot
+reproduces the latest one. Fail if the archive shows later writes that cannot be
+restored, as a replica does that lacks a snapshot.
+
+Unless only a URL is given, also compare the keys and the
+authentication switch with the running cluster. On a mismatch, the exit code is
+1, and --repair uploads a new full snapshot.`,
+		Example: "  etcd-appliance archive verify prod",
+		Args:    operator.CheckURL,
+	}, command.Is{Runs: command.InNetwork, As: command.Instance, IsArgument: command.IsURL}, f.run)
+	flags := cmd.Flags()
+	operator.AddClusterID(flags, &f.cluster)
+	flags.BoolVar(&f.repair, "repair", false, "compare with the running cluster, store the result in the archive, and repair it with a new full snapshot")
+	f.etcd.Add(flags)
+	flags.AddFlag(config.Flags(&config.Config{}).Lookup("archive-kms-key"))
+	_ = flags.MarkHidden("archive-kms-key") // for the daemon
+	cmd.MarkFlagsMutuallyExclusive("repair", "cluster-id")
+	return cmd
+}
+
+func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
+	store, err := c.Archive(ctx, c.Args)
+	if err != nil {
+		return err
+	}
+	var live archive.Etcd
+	if f.repair || len(c.Args) == 0 || f.etcd.Named(c.Target) {
+		running, err := f.etcd.Open(ctx, c.Target)
+		if err != nil {
+			return err
+		}
+		defer running.Close()
+		if c.Note("%s, and the archive in %s", running, operator.URL(store)); f.repair {
+			return f.verifyAndRepair(ctx, c, store, running.Client)
+		}
+		live = running
+	} else if plan, err := archive.NewPlan(ctx, store, archive.Target{Cluster: f.cluster}); err == nil { // else Verify returns the error
+		c.Note("cluster %s in %s", plan.Folder, operator.URL(store))
+	}
+	v, err := archive.Verify(ctx, store, f.cluster, f.etcd.Dir, live, operator.Progress(ctx))
+	if err != nil {
+		return operator.ExplainArchive(err)
+	}
+	printVerified(c.Out, v)
+	return nil
+}
+
+// verifyAndRepair is what the daemons run every few hours.
+func (f *verifyFlags) verifyAndRepair(ctx context.Context, c *command.Call, store archive.Store, client *etcdclient.Client) error {
+	v, err := archive.VerifyAndRepair(ctx, archive.Config{
+		Store: store, Log: cli.NewLogger("auto", "info", c.Err), Temp: func() (archive.File, error) { return archive.TempFile(f.etcd.Dir) },
+	}, client, archive.CompareIn(f.etcd.Dir), operator.Progress(ctx))
+	if err != nil {
+		return err
+	}
+	if v.Damage != "" {
+		return errors.New(v.Damage)
+	}
+	fmt.Fprintf(c.Out, "revision %d of %s UTC can be restored, and the running cluster has the same data at this revision\n", v.Revision, operator.UTC(v.Received))
+	return nil
+}
+
+func printVerified(w io.Writer, v *archive.Verified) {
+	fmt.Fprintf(w, "cluster %s can be restored up to revision %d of %s UTC\n", v.Folder, v.Revision, operator.UTC(v.Time))
+	if v.Replayed != nil {
+		fmt.Fprintf(w, "  the changes since %s lead exactly to the full snapshot of %s\n", operator.UTC(v.Base.Time), operator.UTC(v.Replayed.Time))
+	}
+	if v.Live {
+		fmt.Fprintln(w, "  the running cluster has the same data at this revision")
+	}
+}

@@ -1,0 +1,181 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
+)
+
+// Call is one run of a command.
+type Call struct {
+	*operator.Target // nil for [OnStack] and [InAccount]
+	*operator.Terminal
+	Command *cobra.Command
+	Args    []string // without the name of the cluster
+	// PublicWords are added to the name of the command in its event.
+	PublicWords []string
+	JSON        bool // the command is to print its listing as JSON
+
+	Name    string // of the cluster; empty if other settings name it
+	IsNamed bool   // by the command line, and not by the variable
+
+	// NotHere is why this machine is not the command's place; nil if it is.
+	NotHere error
+	// Needs chooses among the instances to which the command can be sent.
+	Needs relay.Needs
+	// Observer reaches the members for an [Observer]; nil if this machine does.
+	Observer *relay.Observer
+	// Query is what an [Observer] is to print on an instance, instead of doing its work.
+	Query string
+
+	is     Is
+	record *record // nil until its start is recorded
+}
+
+// Version returns the version of this program.
+func (c *Call) Version() string { return c.Command.Root().Version }
+
+// Flag returns the value of a flag that is on the command line, or an empty string.
+func (c *Call) Flag(name string) string {
+	if f := c.Command.Flags().Lookup(name); f != nil && f.Changed {
+		return f.Value.String()
+	}
+	return ""
+}
+
+// PrintJSON prints a listing.
+func (c *Call) PrintJSON(listing any) error {
+	out := json.NewEncoder(c.Out)
+	out.SetIndent("", "  ")
+	return out.Encode(listing)
+}
+
+// path returns the words that name the command.
+func (c *Call) path() []string { return strings.Fields(c.Command.CommandPath())[1:] }
+
+// silence is how long a command prints nothing. One that is sent waits longer, because it shows what
+// the instance prints after this time.
+const silence, silenceIfSent = 10 * time.Second, 13 * time.Second
+
+func (c *Call) start(run Run) error {
+	cmd := c.Command
+	if isHelp, err := c.parseOwnWords(); isHelp || err != nil {
+		return err
+	}
+	ctx := signIn(cmd)
+	c.Terminal = &operator.Terminal{In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr()}
+	finding, stop := operator.Pace(ctx, &operator.Terminal{Err: c.Err}, silence)
+	err := c.find(finding)
+	if stop(); err != nil {
+		return err
+	}
+	if !c.is.Endless {
+		ctx, stop = operator.Pace(ctx, c.Terminal, map[bool]time.Duration{false: silence, true: silenceIfSent}[c.isSent()])
+		defer stop()
+	}
+	plan := c.openTerminal()
+	err = c.dispatch(ctx, run)
+	if c.HasStopped() {
+		c.Say(operator.DryRunLine)
+		err = nil // the command has taken it for a no
+	}
+	c.recordEnd(ctx, err)
+	if plan != nil && err == nil {
+		return plan.print(c)
+	}
+	return err
+}
+
+func (c *Call) parseOwnWords() (isHelp bool, err error) {
+	if !c.is.PassesOn {
+		return false, nil
+	}
+	cmd := c.Command
+	cmd.InheritedFlags() // adds them to Flags
+	own, others := ownWords(cmd.Flags(), c.Args)
+	if err := cmp.Or(cmd.Flags().Parse(own), checkAccount(cmd)); err != nil {
+		return false, cli.UsageError(err)
+	}
+	if c.Args = others; len(others) == 0 || slices.Equal(others, []string{"-h"}) {
+		return true, cmd.Help()
+	}
+	useAccount(cmd)
+	return false, nil
+}
+
+// openTerminal applies the flags and the kind of output. It returns the plan that --json collects, if any.
+func (c *Call) openTerminal() (plan *collectedPlan) {
+	c.JSON = c.Flag("json") == "true"
+	if c.JSON && (c.is.Changes != Nothing || !c.is.Lists) {
+		plan = &collectedPlan{out: c.Out}
+		c.Out, c.JSON = plan, false
+		_ = c.Command.Flags().Set("dry-run", "true") // the flag exists
+	}
+	c.DryRun = c.Flag("dry-run") == "true"
+	c.Yes = c.Flag("yes") == "true" && !c.DryRun
+	if !c.is.Endless { // its log is escaped, and has colours on a terminal
+		c.Err = cli.PrintableWriter{To: completing{c, c.Err}}
+	}
+	switch {
+	case c.JSON || c.Query != "" || c.is.Prints == Data:
+	case c.is.Prints == Script:
+		c.Out = cli.PrintableWriter{To: c.Out}
+	default:
+		c.Out = cli.PrintableWriter{To: completing{c, c.Out}}
+	}
+	return plan
+}
+
+func (c *Call) isSent() bool { return c.NotHere != nil && (c.is.Send != nil || c.is.As == Instance) }
+
+// dispatch runs a command where it can run. One that is sent is recorded there.
+func (c *Call) dispatch(ctx context.Context, run Run) error {
+	switch {
+	case c.NotHere == nil:
+	case c.is.Send != nil:
+		return c.is.Send(ctx, c)
+	case c.is.As == Instance:
+		return c.Send(ctx, c.Out, c.Line())
+	case c.is.As == Caller:
+		return c.refuseToSend("it needs your own AWS permissions")
+	default:
+		if err := c.findObserver(ctx); err != nil {
+			return err
+		}
+	}
+	if c.Target != nil {
+		settings, _ := c.Config() // a command that needs the settings returns the error
+		c.RecordIn(ctx, settings.LogGroup)
+	}
+	return run(ctx, c)
+}
+
+// explain adds the hint for missing credentials, and completes the command lines in a hint.
+func (c *Call) explain(err error) error {
+	switch {
+	case errors.Is(err, awsclient.ErrMFA):
+		return cli.WithHint(err, "run the command again with the next code; AWS accepts each code once")
+	case errors.Is(err, awsclient.ErrCredentials):
+		return cli.WithHint(err, "log in with aws sso login or aws configure, or choose another --profile; then run the command again")
+	case cli.HintOf(err) != "":
+		return cli.WithHint(err, c.Complete(cli.HintOf(err)))
+	}
+	return err
+}
+
+// Session returns the session of a command that runs [OnStack] or [InAccount].
+func (c *Call) Session() *lifecycle.Session {
+	return &lifecycle.Session{Version: c.Version(), Yes: c.Yes, DryRun: c.DryRun, In: c.In, Out: c.Out, Record: c.RecordIn}
+}

@@ -1,0 +1,149 @@
+package command
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+)
+
+// Declared is the annotation of a command from [New].
+const Declared = "declared"
+
+const needsName = "needs-name" // another one
+
+// New gives a command the flags and the behaviour that follow from its declaration.
+func New(cmd *cobra.Command, is Is, run Run) *cobra.Command {
+	cmd.Annotations = map[string]string{Declared: "yes"}
+	if is.NeedsName {
+		cmd.Annotations[needsName] = "yes"
+	}
+	is.addFlags(cmd)
+	is.addArgs(cmd)
+	cmd.DisableFlagParsing = is.PassesOn
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c := &Call{Command: cmd, Args: args, is: is}
+		return c.explain(c.start(run))
+	}
+	return cmd
+}
+
+func (is *Is) addFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.SortFlags = false
+	if is.Runs != InAccount {
+		flags.String("stack", "", "`name` of the cluster, its stack or its group (default: "+config.StackVariable+")")
+		_ = cmd.RegisterFlagCompletionFunc("stack", completeClusters) // the flag exists
+	}
+	if is.NeedsName {
+		flags.Lookup("stack").Usage = "`name` of the cluster, instead of the argument"
+	}
+	if is.As != Caller {
+		flags.String("instance", "", "`ID` of the instance on which to run the command (default: chosen if one is needed)")
+		_ = cmd.RegisterFlagCompletionFunc("instance", CompleteInstances)
+	}
+	if is.As == Observer {
+		AddQueryFlag(flags)
+	}
+	if is.Changes != Nothing {
+		flags.Bool("yes", false, "do not ask for confirmation")
+		flags.Bool("dry-run", false, "show the plan, and change nothing")
+	}
+	switch {
+	case is.Lists:
+		flags.Bool("json", false, "print JSON")
+	case is.Changes != Nothing:
+		flags.Bool("json", false, "like --dry-run, but print the plan as JSON")
+	}
+	flags.VisitAll(func(f *pflag.Flag) { cli.Common.Set(flags, f.Name) })
+}
+
+// AddQueryFlag adds the flag for [Call.Query], which an [Observer] has anyway.
+func AddQueryFlag(flags *pflag.FlagSet) {
+	flags.String(relay.QueryFlag, "", "print the result of a query for another machine")
+	_ = flags.MarkHidden(relay.QueryFlag) // the flag exists
+}
+
+var (
+	clockTime = regexp.MustCompile(`^\d{1,2}:\d\d`)
+	stackName = regexp.MustCompile(`^([A-Za-z][\w-]*|arn:.*)$`)
+)
+
+// addArgs lets the first argument name the cluster, unless the command has its own.
+func (is *Is) addArgs(cmd *cobra.Command) {
+	own := cmd.Args
+	if own == nil && is.Runs != InAccount {
+		is.IsArgument = func(string) bool { return false }
+		cmd.Use += " [CLUSTER]"
+	}
+	if is.IsArgument != nil && cmd.ValidArgsFunction == nil {
+		cmd.ValidArgsFunction = completeClusters
+	}
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if err := checkTimes(cmd.Flags(), args); err != nil || is.PassesOn {
+			return err
+		}
+		switch _, args = is.cutName(args); {
+		case own != nil:
+			return own(cmd, args)
+		case len(args) > 0:
+			return fmt.Errorf("unexpected argument %q", args[0])
+		}
+		return nil
+	}
+}
+
+// cutName separates the name of a cluster from the other arguments.
+func (is *Is) cutName(args []string) (name string, rest []string) {
+	if len(args) == 0 || is.IsArgument == nil || is.IsArgument(args[0]) {
+		return "", args
+	}
+	return args[0], args[1:]
+}
+
+// IsURL is [Is.IsArgument] for the optional URL of an archive, also a malformed one.
+func IsURL(word string) bool { return !stackName.MatchString(word) }
+
+// checkTimes notices a date and a time without quotes, which a shell passes as two words.
+func checkTimes(flags *pflag.FlagSet, args []string) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		_, isTime := f.Value.(*operator.PastTime)
+		_, notDate := time.Parse(time.DateOnly, f.Value.String())
+		if i := slices.IndexFunc(args, clockTime.MatchString); isTime && notDate == nil && i >= 0 {
+			err = cli.WithHint(fmt.Errorf("flag --%s: the time %s is a separate argument", f.Name, args[i]),
+				fmt.Sprintf("use quotes: --%s '%s %s'", f.Name, f.Value, args[i]))
+		}
+	})
+	return err
+}
+
+// ownWords separates the flags of a command that [Is.PassesOn] from the words for the other program.
+func ownWords(flags *pflag.FlagSet, words []string) (own, others []string) {
+	for i := 0; i < len(words); i++ {
+		text, isFlag := strings.CutPrefix(words[i], "--")
+		name, _, hasValue := strings.Cut(text, "=")
+		switch f := flags.Lookup(name); {
+		case words[i] == "--" && len(others) == 0:
+			return own, words[i+1:]
+		case words[i] == "--":
+			return own, append(others, words[i:]...)
+		case !isFlag || f == nil || name == "help" && len(others) > 0:
+			others = append(others, words[i])
+		case hasValue || f.NoOptDefVal != "" || i+1 == len(words):
+			own = append(own, words[i])
+		default:
+			own = append(own, words[i], words[i+1])
+			i++
+		}
+	}
+	return own, others
+}

@@ -1,0 +1,100 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+)
+
+// find resolves the target of a call, and decides whether this machine is its place.
+func (c *Call) find(ctx context.Context) (err error) {
+	if c.is.Runs == InAccount {
+		return nil
+	}
+	if err := c.findName(ctx); err != nil {
+		return err
+	}
+	switch flags := c.Command.Flags(); {
+	case c.is.Runs == OnStack && c.Name == "":
+		return cli.UsageError(cli.WithHint(errors.New("no stack specified"), "add its name: "+c.Command.CommandPath()+" NAME"))
+	case c.is.Runs == OnStack:
+	case c.Name == "":
+		c.Target = operator.Here(flags)
+	default:
+		if c.Target, err = operator.Find(ctx, c.Name, flags, lifecycle.AddDeleted); err != nil {
+			return err
+		}
+	}
+	c.Query = c.Flag(relay.QueryFlag)
+	if c.is.When != nil {
+		c.is.When(c, &c.is)
+	}
+	if c.Target != nil {
+		c.NotHere, err = c.locate(ctx)
+	}
+	return err
+}
+
+// findName ignores the variable if the command line names a cluster in any way, which may be another one.
+func (c *Call) findName(ctx context.Context) (err error) {
+	flags := c.Command.Flags()
+	c.Name, c.Args = c.is.cutName(c.Args)
+	if given := c.Flag("stack"); c.Name != "" && flags.Changed("stack") && given != c.Name {
+		return cli.UsageError(cli.WithHint(fmt.Errorf("the cluster is both %q and %q", c.Name, given), "name it once"))
+	}
+	c.Name = strings.TrimSpace(cmp.Or(c.Name, c.Flag("stack")))
+	c.IsNamed = c.Name != ""
+	mustName := c.is.NeedsName || c.is.Runs == OnStack && flags.Changed("stack")
+	if !c.IsNamed && !mustName && cli.NamesCluster.Given(flags) == "" {
+		c.Name = strings.TrimSpace(os.Getenv(config.StackVariable))
+	}
+	c.Name, err = operator.StackName(ctx, c.Name)
+	return err
+}
+
+// locate returns why the command must run on an instance; nil if it need not.
+func (c *Call) locate(ctx context.Context) (notHere, err error) {
+	s, instance, place := c.Stack, c.Flag("instance"), c.is.Runs
+	switch {
+	case s == nil && (instance == "" || c.IsInstance(instance)):
+		return nil, nil
+	case s == nil && c.Name == "":
+		return nil, cli.UsageError(errors.New("--instance requires --stack"))
+	case s == nil:
+		return nil, cli.UsageError(errors.New("on an instance of the cluster, --instance cannot name another"))
+	}
+	settings, err := c.Config()
+	if place == InNetwork && c.Flag("endpoints") != "" { // they can be a tunnel
+		place = WithGroup
+	}
+	outlives := place == InCloudWatch && settings.LogGroup != "" || place == InArchive && settings.Archive != ""
+	switch hasInstances := len(s.Instances()) > 0; {
+	case err != nil:
+		return nil, err
+	case s.Group == "" && !outlives:
+		return nil, cli.WithHint(s.Missing(), cmp.Or(c.is.IfMissing, cli.HintOf(s.Missing())))
+	case instance != "" && !s.Runs(instance):
+		return nil, cli.WithHint(fmt.Errorf("%s has no running instance %q", c.Name, instance), "use one of "+strings.Join(s.Instances(), ", "))
+	case instance != "":
+		return errors.New("--instance names another machine"), nil
+	case (place == InNetwork || place == OnInstance) && !hasInstances:
+		return nil, cli.WithHint(fmt.Errorf("%s has no running instances", s.Group), "etcd-appliance events shows what happened")
+	case place == InCloudWatch && !outlives && hasInstances:
+		return look.ErrNoLogGroup, nil
+	case place == OnInstance:
+		return errors.New("this command requires access to an instance's disk"), nil
+	case place == InNetwork && !s.HasRoute(ctx, &settings):
+		return fmt.Errorf("this machine cannot reach any instance of %s on port %d", s.Group, settings.ClientPort), nil
+	}
+	return nil, nil
+}

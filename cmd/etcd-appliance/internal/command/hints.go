@@ -1,0 +1,73 @@
+package command
+
+import (
+	"io"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// mention matches a command line in a text, up to where it must end. One after sudo is for an instance.
+var mention = regexp.MustCompile("(sudo (?:--preserve-env )?)?etcd-appliance( [a-z][^`;\n]*)")
+
+// Complete makes the command lines in a text work on this machine: they get this call's account and
+// cluster. So a pasted line cannot reach a cluster of the same name elsewhere.
+func (c *Call) Complete(text string) string {
+	root, done := c.Command.Root(), ""
+	for {
+		m := mention.FindStringSubmatchIndex(text)
+		if m == nil {
+			return strings.ReplaceAll(done+text, "aws ssm start-session", "aws"+accountOf(root)+" ssm start-session")
+		}
+		cmd, rest := commandAt(root, text[m[4]:m[5]])
+		path := text[m[4] : m[5]-len(rest)]
+		if done += text[:m[4]]; cmd != root && m[2] < 0 {
+			done += accountOf(root) + path + c.stackFor(cmd, rest)
+		} else {
+			done += path
+		}
+		text = text[m[4]+len(path):]
+	}
+}
+
+// commandAt returns the command that the first words of a text name, and the text after them.
+func commandAt(cmd *cobra.Command, text string) (_ *cobra.Command, rest string) {
+	for _, sub := range cmd.Commands() {
+		rest, found := strings.CutPrefix(text, " "+sub.Name())
+		if found && (rest == "" || strings.ContainsRune(" ,.:)", rune(rest[0]))) {
+			return commandAt(sub, rest)
+		}
+	}
+	return cmd, text
+}
+
+// stackFor returns the flag --stack, unless the rest of a command line names a cluster.
+func (c *Call) stackFor(cmd *cobra.Command, rest string) string {
+	if c.Name == "" || cmd.Flags().Lookup("stack") == nil || cmd.Annotations[needsName] != "" {
+		return ""
+	}
+	rest, _, _ = strings.Cut(rest, "etcd-appliance ")
+	for i, word := range strings.Fields(rest) {
+		name, _, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
+		f := cmd.Flags().Lookup(name)
+		isNaming := strings.HasPrefix(word, "--") && f != nil && (name == "stack" || cli.NamesCluster.IsOn(f))
+		if isNaming || i == 0 && (word == c.Name || word == "NAME" && strings.HasSuffix(cmd.Use, "[CLUSTER]")) {
+			return ""
+		}
+	}
+	return " --stack " + cli.Quote(c.Name)
+}
+
+// completing is [Call.Complete] for an output.
+type completing struct {
+	call *Call
+	to   io.Writer
+}
+
+func (w completing) Write(text []byte) (int, error) {
+	_, err := io.WriteString(w.to, w.call.Complete(string(text)))
+	return len(text), err
+}

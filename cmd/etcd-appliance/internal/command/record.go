@@ -1,0 +1,120 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
+)
+
+// record is the pair of events of a command that changes its cluster. The command never depends on
+// them: it may be the repair during an outage.
+type record struct {
+	logGroup string
+	started  chan error
+	outcome  string // what it has done to the data
+}
+
+// RecordIn records the start of a command that changes something, and later its end. Without a log
+// group it records nothing more. A command that runs [OnStack] calls it once it knows the group.
+func (c *Call) RecordIn(ctx context.Context, logGroup string) {
+	c.record = nil
+	if logGroup == "" || c.is.Changes == Nothing || c.DryRun || c.Query != "" { // a query's sender records it
+		return
+	}
+	r, line := &record{logGroup: logGroup, started: make(chan error, 1)}, c.publicLine()
+	go func() { r.started <- r.add(ctx, "started: "+line) }()
+	c.record = r
+}
+
+func (c *Call) recordEnd(ctx context.Context, err error) {
+	r, end := c.record, "ended: "
+	switch {
+	case r == nil:
+		return
+	case errors.Is(err, operator.ErrCanceled):
+		end = "canceled: "
+	case err != nil:
+		end = "failed: "
+	}
+	unrecorded := <-r.started
+	if unrecorded == nil {
+		unrecorded = r.add(ctx, end+c.publicLine()+r.outcome)
+	}
+	if unrecorded != nil {
+		c.Note("warning: cannot record this command in the event log: %v", unrecorded)
+	}
+}
+
+func (r *record) add(ctx context.Context, what string) error {
+	ctx = context.WithoutCancel(ctx)
+	e := events.Event{Time: time.Now().UTC(), Kind: events.Command, What: what, By: whoAmI(ctx)}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	group, err := cloudwatch.Open(ctx, r.logGroup)
+	if err != nil {
+		return err
+	}
+	return group.Record(ctx, e)
+}
+
+// End returns an error unless an operation that replaces the cluster has had its effect. Its event
+// says what it has done to the data.
+func (c *Call) End(o operation.Outcome, err error) error {
+	switch {
+	case o.Declined:
+		return operator.ErrCanceled
+	case c.record == nil:
+	case !o.Changed:
+		c.record.outcome = " (nothing was changed)"
+	case len(o.Missing) > 0:
+		c.record.outcome = " (" + strings.Join(o.Missing, "; ") + ")"
+	}
+	if o.Awaits {
+		return errors.New("the restored data is not approved")
+	}
+	return err
+}
+
+// publicLine returns the command line without what can be a key or a password.
+func (c *Call) publicLine() string {
+	words := c.path()
+	if c.is.HasPublicArgs {
+		words = append(words, c.Args...)
+	}
+	words = append(words, c.PublicWords...)
+	c.Command.Flags().Visit(func(f *pflag.Flag) {
+		if cli.Public.IsOn(f) {
+			words = append(words, "--"+f.Name, f.Value.String())
+		} else if f.NoOptDefVal != "" && f.Value.String() == f.NoOptDefVal && !f.Hidden {
+			words = append(words, "--"+f.Name)
+		}
+	})
+	return strings.Join(words, " ")
+}
+
+// whoAmI returns the login name, and the identity in AWS if STS responds.
+func whoAmI(ctx context.Context) string {
+	who := cmp.Or(os.Getenv("SUDO_USER"), os.Getenv("USER"), "an operator")
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if settings, err := awsclient.Settings(ctx); err == nil {
+		if me, err := sts.NewFromConfig(settings).GetCallerIdentity(ctx, nil); err == nil {
+			who += " as " + aws.ToString(me.Arn)
+		}
+	}
+	return who
+}

@@ -1,0 +1,165 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// Line returns the words of the same command on an instance, with more flags.
+func (c *Call) Line(more ...string) []string { return c.line(c.Args, more) }
+
+// line omits what only this machine needs, and the flags with these names.
+func (c *Call) line(args, more []string, without ...string) []string {
+	without = append(without, "stack", "instance")
+	if c.is.Changes == Immediately { // earlier releases lack the flag
+		without = append(without, "yes")
+	}
+	if !c.JSON { // this machine collects the plan
+		without = append(without, "json")
+	}
+	line := append(c.path(), more...)
+	c.Command.Flags().Visit(func(f *pflag.Flag) {
+		if cli.StaysHere.IsOn(f) || slices.Contains(without, f.Name) {
+			return
+		}
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(interface{ GetSlice() []string }); ok {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			if cli.Secret.IsOn(f) {
+				value, _, _ = strings.Cut(value, ":") // without the password
+			}
+			if value == f.NoOptDefVal && value != "" {
+				line = append(line, "--"+f.Name)
+			} else {
+				line = append(line, "--"+f.Name+"="+value)
+			}
+		}
+	})
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
+		line = append(line, "--")
+	}
+	return append(line, args...)
+}
+
+// unsendable returns why a command line cannot be sent to an instance, or an empty string.
+func unsendable(flags *pflag.FlagSet, line []string) string {
+	switch file, secret := cli.LocalFile.Given(flags), cli.Secret.Given(flags); {
+	case file != "":
+		return "--" + file + " names a file on this machine"
+	case secret != "":
+		return "the password of --" + secret + " would be recorded, and the instance needs none"
+	case !relay.Fits(line):
+		return "the command line is longer than 32 KiB"
+	}
+	return ""
+}
+
+func (c *Call) refuseToSend(why string) error {
+	return cli.WithHint(fmt.Errorf("%w\nit is not sent to an instance, because %s", c.NotHere, why), c.runThere())
+}
+
+// Shell returns a way to run scripts on the instances.
+func (c *Call) Shell(ctx context.Context) (relay.Shell, error) {
+	settings, err := operator.Settings(ctx)
+	return relay.SystemsManager(settings, "etcd-appliance "+c.publicLine()), err
+}
+
+// Send runs a command line on one of these instances, by default on one of the cluster's. If it
+// cannot, it returns why the command does not run here, with a hint to log in.
+func (c *Call) Send(ctx context.Context, out io.Writer, line []string, instances ...string) error {
+	if why := unsendable(c.Command.Flags(), line); why != "" {
+		return c.refuseToSend(why)
+	}
+	shell, err := c.Shell(ctx)
+	if err != nil {
+		return err
+	}
+	if len(instances) == 0 {
+		instances = c.Instances()
+	}
+	sent := relay.Command{
+		Args: line, By: whoAmI(ctx) + ", through Systems Manager", Instances: instances, Needs: c.Needs,
+		Shell: shell, In: c.In, Out: out, Err: c.Err,
+	}
+	settings, _ := c.Config()                                 // locate has returned its error
+	sent.StatusAddress, _ = operator.StatusAddress(&settings) // without one, the oldest instance is chosen
+	switch code, err := sent.Run(ctx); {
+	case errors.Is(err, relay.ErrUnavailable):
+		return cli.WithHint(errors.Join(c.NotHere, err), c.runThere())
+	case err != nil || code == cli.ExitOK:
+		return err
+	default:
+		return cli.Exit(code)
+	}
+}
+
+// Instances returns the running instances of the stack, or the one of --instance.
+func (c *Call) Instances() []string {
+	if id := c.Flag("instance"); id != "" {
+		return []string{id}
+	}
+	return c.Stack.Instances()
+}
+
+// Observe returns a way to the queries of the command observe, through any instance but these. It
+// is nil on an instance.
+func (c *Call) Observe(ctx context.Context, except ...string) (*relay.Observer, error) {
+	if c.Stack == nil {
+		return nil, nil
+	}
+	shell, err := c.Shell(ctx)
+	return &relay.Observer{
+		Args: []string{"observe"}, Instance: c.Flag("instance"), Shell: shell,
+		Instances: func(ctx context.Context) ([]string, error) {
+			err := c.Stack.Refresh(ctx)
+			return slices.DeleteFunc(c.Stack.Instances(), func(id string) bool { return slices.Contains(except, id) }), err
+		},
+	}, err
+}
+
+// findObserver lets an [Observer] run its own queries on an instance.
+func (c *Call) findObserver(ctx context.Context) (err error) {
+	line := c.line(nil, nil, "yes", "dry-run")
+	if why := unsendable(c.Command.Flags(), line); why != "" {
+		return c.refuseToSend(why)
+	}
+	if c.Observer, err = c.Observe(ctx); err != nil {
+		return err
+	}
+	c.Observer.Args = line
+	if err := c.Observer.Check(ctx); err != nil {
+		return cli.WithHint(errors.Join(c.NotHere, err), c.runThere())
+	}
+	c.Note("observing the cluster from %s through Systems Manager", c.Observer.Instance)
+	return nil
+}
+
+// runThere returns the lines that run the same command on an instance.
+func (c *Call) runThere() string {
+	how, line := "log in, and run it there", "sudo"
+	if c.is.As != Instance {
+		how += " with your credentials in the environment, because the instance role lacks the permissions"
+		line += " --preserve-env"
+	}
+	line += " " + c.Command.Root().Name()
+	for _, word := range c.Line() {
+		if name, value, isFlag := strings.Cut(word, "="); isFlag && strings.HasPrefix(name, "--") && cli.Quote(name) == name {
+			line += " " + name + "=" + cli.Quote(value)
+		} else {
+			line += " " + cli.Quote(word)
+		}
+	}
+	return how + ":\n  " + c.Stack.Login() + "\n  " + line
+}

@@ -1,0 +1,30 @@
+// Package revert connects [operation.Revert] with a cluster, its archive and a terminal.
+package revert
+
+import (
+	"context"
+
+	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+)
+
+// Run previews or applies a revert. It builds the old snapshot in a directory.
+func Run(ctx context.Context, t *operator.Terminal, cluster *operator.Cluster, store archive.Store, dir string, r operation.RevertRequest) error {
+	r.Target.Live = cluster
+	out := &printer{out: t.Out, errOut: t.Err, request: r, at: r.At}
+	oldKeys := func(ctx context.Context, p *archive.Plan, selected func(string) bool, use func(operation.RevertKeys) error) error {
+		return p.BuildTemp(ctx, dir, operator.Progress(ctx), func(path string) error {
+			operator.WaitsFor(ctx, "the cluster's keys")
+			return archive.ViewKeys(path, selected, func(old *archive.FileKeys) error { return use(old) })
+		})
+	}
+	result, err := operation.Revert(ctx, operation.RevertPorts{
+		Cluster: cluster, Store: store, OldKeys: oldKeys, Parallel: clusterview.Parallel, Output: out,
+	}, r)
+	if err = out.finish(result, err); err == nil && result.Restored+result.Deleted > 0 {
+		t.StopsAt("")
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+// Package snapshot moves snapshot files between an operator's machine and a cluster.
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+)
+
+// Save builds a snapshot file from the archive that from names, or from the cluster's.
+func Save(ctx context.Context, c *command.Call, from []string, target archive.Target, file string) (*archive.Plan, error) {
+	store, err := c.Archive(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	target.Live = c.Live(from)
+	build := func(p *archive.Plan) error { return p.Build(ctx, file, operator.Progress(ctx)) }
+	plan, err := archive.Rebuild(ctx, store, target, build)
+	if endsEarlier(err) && target.Live == nil {
+		// An idle cluster and a dead writer leave the same archive. Only the cluster can tell.
+		if cluster, failed := (&operator.EtcdFlags{Dir: filepath.Dir(file)}).Open(ctx, c.Target); failed != nil {
+			err = fmt.Errorf("%w; cannot check whether the cluster was idle: %s", err, failed.Error())
+		} else {
+			defer cluster.Close()
+			target.Live = cluster
+			plan, err = archive.Rebuild(ctx, store, target, build)
+		}
+	}
+	switch {
+	case endsEarlier(err):
+		return nil, cli.WithHint(err, "if the cluster was idle since, name it in ETCDCTL_ENDPOINTS; otherwise "+cli.HintOf(operator.ExplainArchive(err)))
+	case errors.Is(err, fs.ErrExist):
+		return nil, cli.WithHint(err, "choose another file")
+	case err != nil:
+		return nil, operator.ExplainArchive(err)
+	}
+	c.Note("cluster %s in %s", plan.Folder, operator.URL(store))
+	if target.Revision == 0 && target.Time.IsZero() {
+		c.Note("the archive ends at this revision: the most recent writes may not have reached it")
+	}
+	if target.Revision == 0 && target.Time.IsZero() && target.Cluster == "" {
+		warnOfLongerHistory(ctx, c, store, plan)
+	}
+	c.Say(fmt.Sprintf("wrote revision %d of %s UTC to %s", plan.Revision, operator.UTC(plan.Time), file))
+	operator.WarnIncomplete(c.Out, plan)
+	return plan, nil
+}
+
+// warnOfLongerHistory notices a cluster that has started empty. A restored one continues with a higher revision.
+func warnOfLongerHistory(ctx context.Context, c *command.Call, store *archive.Bucket, plan *archive.Plan) {
+	histories, _ := archive.Histories(ctx, store) // the plan names any damage
+	for _, h := range histories {
+		if revision, end := h.Last(); revision > plan.Revision && h.Folder != plan.Folder {
+			c.Note("warning: this cluster may have started empty: an earlier one had reached revision %d at %s UTC. To restore that, add --cluster-id %s --revision %[1]d",
+				revision, operator.UTC(end), h.Selector())
+		}
+	}
+}
+
+// endsEarlier reports whether a restore failed because the archive ends before the wanted time.
+func endsEarlier(err error) bool {
+	var inexact *archive.InexactError
+	return errors.As(err, &inexact) && inexact.After.IsZero()
+}
+
+// archivedWithin is how long the archive lacks a write during a failure: docs/guarantees.md.
+const archivedWithin = 30 * time.Second
+
+// Current returns the target with all writes that the cluster has acknowledged, once the archive has them.
+func Current(ctx context.Context, c *command.Call) (none archive.Target, err error) {
+	store, err := c.Archive(ctx, nil)
+	if err != nil {
+		return none, err
+	}
+	observer, err := c.Observe(ctx)
+	if settings, _ := c.Config(); c.Stack != nil && c.Stack.HasRoute(ctx, &settings) {
+		observer = nil
+	}
+	if err != nil {
+		return none, err
+	}
+	now, err := look.Now(c.Target).Through(ctx, observer)
+	if err != nil {
+		return none, err
+	}
+	operator.WaitsFor(ctx, fmt.Sprintf("revision %d to reach the archive", now.Revision))
+	target := archive.Target{Cluster: archive.ClusterID(now.Cluster), Revision: now.Revision}
+	for deadline := time.Now().Add(archivedWithin); ; {
+		if _, err = archive.NewPlan(ctx, store, target); err == nil {
+			return target, nil
+		}
+		if time.Now().After(deadline) || rollout.Sleep(ctx, time.Second) != nil {
+			return none, err
+		}
+	}
+}

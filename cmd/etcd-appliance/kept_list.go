@@ -1,0 +1,95 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// listedData is an element of kept list --json.
+type listedData struct {
+	Name     string `json:"name"`
+	Where    string `json:"where"`
+	State    string `json:"state"`
+	Instance string `json:"instance,omitempty"` // whose listing has it, on another machine
+}
+
+func newKeptListCommand(k *keptData) *cobra.Command {
+	return command.New(&cobra.Command{
+		Use:     "list",
+		Short:   "list the kept data on the instances and in the archive",
+		Example: "  etcd-appliance kept list prod",
+	}, command.Is{As: command.Instance, Lists: true, When: k.needsKept}, func(ctx context.Context, c *command.Call) error {
+		items, err := k.list(ctx)
+		list := []listedData{}
+		for _, item := range items {
+			list = append(list, listedData{Name: item.name, Where: item.where(), State: item.state()})
+		}
+		if c.JSON {
+			more, unknown := keptOnInstances(ctx, c)
+			return errors.Join(c.PrintJSON(append(list, more...)), err, unknown)
+		}
+		switch {
+		case len(list) > 0 || err != nil:
+		case c.Stack != nil:
+			c.Say("The archive has no kept data.")
+		default:
+			c.Say("No data is kept.")
+		}
+		defer listOnInstances(ctx, c)
+		table := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
+		for i, item := range list {
+			if i == 0 {
+				fmt.Fprintln(table, "NAME\tWHERE\tSTATE")
+			}
+			fmt.Fprintf(table, "%s\t%s\t%s\n", cli.Escaped(item.Name), item.Where, item.State)
+		}
+		return errors.Join(table.Flush(), err)
+	})
+}
+
+// onEachInstance runs the same command on the instances of a stack. Only they have the data of a replaced cluster.
+func onEachInstance(ctx context.Context, c *command.Call, each func(id string, send func(io.Writer) error)) {
+	if c.Stack == nil {
+		return
+	}
+	c.NotHere = errors.New("this reads an instance's disk")
+	for _, id := range c.Stack.Instances() {
+		each(id, func(out io.Writer) error { return c.Send(ctx, out, c.Line(), id) })
+	}
+}
+
+func listOnInstances(ctx context.Context, c *command.Call) {
+	onEachInstance(ctx, c, func(id string, send func(io.Writer) error) {
+		c.Say("\nOn " + id + ":")
+		if err := send(c.Out); err != nil {
+			c.Say("Unknown: " + cli.Escaped(err.Error()))
+		}
+	})
+}
+
+func keptOnInstances(ctx context.Context, c *command.Call) (all []listedData, unknown error) {
+	onEachInstance(ctx, c, func(id string, send func(io.Writer) error) {
+		var out bytes.Buffer
+		var list []listedData
+		if err := cmp.Or(send(&out), json.Unmarshal(out.Bytes(), &list)); err != nil {
+			unknown = errors.Join(unknown, fmt.Errorf("list the data of %s: %s", id, err.Error()))
+		}
+		for _, item := range list {
+			if item.Instance = id; item.Where != "archive" {
+				all = append(all, item)
+			}
+		}
+	})
+	return all, unknown
+}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
+)
+
+func newListCommand() *cobra.Command {
+	return command.New(&cobra.Command{
+		Use:   "list",
+		Short: "list the clusters of a region",
+		Long: `List the clusters that create or the templates have made, with the health that they
+last sent to CloudWatch. A deleted cluster is listed while create can bring it
+back: for 90 days, unless it was purged.`,
+		Example: "  etcd-appliance list --region eu-central-1",
+	}, command.Is{Runs: command.InAccount, Lists: true}, func(ctx context.Context, c *command.Call) error {
+		clusters, err := c.Session().List(ctx)
+		switch {
+		case err != nil:
+			return err
+		case c.JSON:
+			return c.PrintJSON(clusters)
+		case len(clusters) == 0:
+			c.Say("This region has no cluster. To create one, run etcd-appliance create prod")
+			return nil
+		}
+		return printClusters(c, clusters)
+	})
+}
+
+func printClusters(c *command.Call, clusters []lifecycle.Cluster) error {
+	table := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tHEALTH\tETCD\tINSTANCES\tDATABASE\tSTACK")
+	for _, one := range clusters {
+		instances, database := "-", "-"
+		if one.Instances > 0 {
+			instances = strings.TrimSpace(fmt.Sprint(one.Instances, " ", one.InstanceType))
+		}
+		if one.DatabaseBytes > 0 {
+			database = fmt.Sprintf("%.1f MiB", float64(one.DatabaseBytes)/(1<<20))
+		}
+		for _, cell := range []string{one.Name, one.Health, one.Etcd, instances, database} {
+			fmt.Fprint(table, events.Printable(cmp.Or(cell, "-")), "\t")
+		}
+		fmt.Fprintln(table, cmp.Or(one.StackState, "-"))
+	}
+	err := table.Flush()
+	for _, one := range clusters {
+		if one.Problem != "" {
+			c.Note("%s: %s", one.Name, events.Printable(one.Problem))
+		} else if one.Deleted {
+			c.Note("%s: to bring it back, run etcd-appliance create %[1]s", one.Name)
+		}
+	}
+	return err
+}

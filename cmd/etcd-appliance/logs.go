@@ -1,0 +1,138 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/logs"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// logsFlags are the flags of logs.
+type logsFlags struct {
+	logs.Request
+	since           operator.PastTime
+	level           string
+	follow, journal bool
+}
+
+func newLogsCommand() *cobra.Command {
+	var f logsFlags
+	cmd := command.New(&cobra.Command{
+		Use:   "logs [CLUSTER] [INSTANCE]",
+		Short: "show the log of an instance, or of all",
+		Long: `Show what the daemon and etcd have logged, from CloudWatch. That log has no keys or
+values, and outlives the instance.
+
+If an instance has sent no log, as after a failed boot, show the output of its
+installation and its journal through Systems Manager, or else its serial console.`,
+		Example: "  etcd-appliance logs prod --level warn\n  etcd-appliance logs prod i-0123456789abcdef0 --follow",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 1 || len(args) == 1 && !states.IsInstanceID(args[0]) {
+				return fmt.Errorf("%q is not one instance ID", strings.Join(args, " "))
+			}
+			return nil
+		},
+	}, command.Is{
+		Runs: command.InCloudWatch, Prints: command.Script, Lists: true, IsArgument: states.IsInstanceID,
+		When: func(c *command.Call, is *command.Is) {
+			if settings, _ := c.Config(); settings.LogGroup == "" {
+				is.Runs, f.journal = command.WithGroup, true
+			}
+			is.Endless = f.follow
+		},
+	}, f.run)
+	flags := cmd.Flags()
+	flags.IntVar(&f.Lines, "lines", 100, "`number` of lines of each instance, from the end")
+	f.since.Add(flags, "since", "")
+	config.AddSetting(flags, "level", &f.level, "info", config.OneOf("info", "warn", "error")).Usage = "the lowest `level` to show: info, warn or error (default: info)"
+	flags.BoolVar(&f.follow, "follow", false, "show new lines until Ctrl-C")
+	flags.BoolVar(&f.journal, "journal", false, "read the instance's own journal, which Systems Manager then records")
+	config.AddSettings(flags, config.Usage{"config", "the daemon's configuration file"}, config.Usage{"log-group", "the cluster's log group"})
+	cmd.MarkFlagsMutuallyExclusive("journal", "follow")
+	cmd.MarkFlagsMutuallyExclusive("journal", "json")
+	return cmd
+}
+
+// mostLogLines bounds the memory and the time of the command.
+const mostLogLines = 100_000
+
+func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
+	settings, err := c.Config()
+	if f.Instances = c.Args; len(c.Args) == 0 && c.Stack != nil {
+		f.Instances = c.Stack.Instances()
+	}
+	switch {
+	case err != nil:
+		return err
+	case f.Lines < 1 || f.Lines > mostLogLines:
+		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --lines: %d is out of range", f.Lines), fmt.Sprint("use a number from 1 to ", mostLogLines)))
+	case c.Stack == nil && (len(f.Instances) == 0 || f.journal):
+		return cli.UsageError(cli.WithHint(errors.New("no other machine is specified"), "name the cluster; on an instance, run journalctl --unit etcd-appliance"))
+	case len(f.Instances) == 0:
+		return cli.WithHint(fmt.Errorf("%s has no running instances", c.Name), "name a former one; etcd-appliance events shows their IDs")
+	case f.journal:
+		return f.printMachines(ctx, c, f.Instances)
+	}
+	group, err := look.OpenLog(ctx, &settings)
+	if err != nil {
+		return err
+	}
+	f.Since, f.JSON = f.since.Time, c.JSON
+	f.Level, _ = zerolog.ParseLevel(f.level) // the flag has checked it
+	r := &logs.Reader{Request: f.Request, Group: group, Out: c.Out}
+	silent, err := r.Print(ctx)
+	for _, id := range silent {
+		c.Note("the daemon of %s has sent no log to %s", id, settings.LogGroup)
+	}
+	for err == nil && f.follow && rollout.Sleep(ctx, 2*time.Second) == nil {
+		_, err = r.Print(ctx)
+	}
+	switch {
+	case f.follow && ctx.Err() != nil:
+		return nil
+	case err != nil || c.JSON || c.Stack == nil:
+		return err
+	}
+	return f.printMachines(ctx, c, silent)
+}
+
+// printMachines shows what instances have logged without CloudWatch.
+func (f *logsFlags) printMachines(ctx context.Context, c *command.Call, instances []string) error {
+	shell, err := c.Shell(ctx)
+	if err != nil {
+		return err
+	}
+	var failed []error
+	for _, id := range instances {
+		text, source, unreachable := "", "journal", errors.New("it is no running instance of the cluster")
+		if c.Stack.Runs(id) {
+			text, unreachable = logs.Journal(ctx, shell, id, f.Lines)
+		}
+		if unreachable != nil {
+			source = "serial console"
+			if text, err = logs.Console(ctx, id, f.Lines); err != nil {
+				failed = append(failed, fmt.Errorf("read the journal of %s: %w\nread its serial console: %w", id, unreachable, err))
+				continue
+			}
+		}
+		c.Note("the %s of %s:", source, id)
+		c.Say(strings.TrimSuffix(text, "\n"))
+	}
+	if len(failed) > 0 {
+		return cli.WithHint(errors.Join(failed...), "check the ID; etcd-appliance events shows why an installation has failed")
+	}
+	return nil
+}

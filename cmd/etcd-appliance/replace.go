@@ -1,0 +1,81 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/terminate"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+func newReplaceCommand() *cobra.Command {
+	r := terminate.Replacement{Pause: 3 * time.Second}
+	cmd := command.New(&cobra.Command{
+		Use:   "replace [CLUSTER] INSTANCE",
+		Short: "replace one instance",
+		Long: `Terminate an instance through its group, and wait until its replacement is a
+healthy voter. The command refuses if the other members would have no quorum, or
+if the instance may have the only copy of a write.`,
+		Example: "  etcd-appliance replace prod i-0123456789abcdef0",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 || !states.IsInstanceID(args[0]) {
+				return cli.WithHint(errors.New("specify one instance ID"), "etcd-appliance status shows them")
+			}
+			return nil
+		},
+		ValidArgsFunction: command.CompleteInstances,
+	}, command.Is{Changes: command.AfterPrompt, IsArgument: states.IsInstanceID, HasPublicArgs: true}, func(ctx context.Context, c *command.Call) error {
+		settings, err := c.GroupConfig(ctx)
+		if err != nil {
+			return err
+		}
+		groups, err := operator.OpenGroups(ctx, settings.Group, nil)
+		if err != nil {
+			return err
+		}
+		r.Terminal, r.Instance, r.Terminate = c.Terminal, c.Args[0], groups.Terminate
+		r.Describe = func(ctx context.Context) (terminate.Group, error) { return describeGroup(ctx, groups) }
+		if r.Survey, err = surveyWithout(ctx, c, &settings, r.Instance); err != nil {
+			return err
+		}
+		return r.Run(ctx)
+	})
+	cmd.Flags().BoolVar(&r.Force, "force", false, "continue although that may cost the quorum or writes")
+	config.DurationVar(cmd.Flags(), &r.Timeout, "step-timeout", 30*time.Minute, "maximum time until the new instance is a voter")
+	return cmd
+}
+
+func describeGroup(ctx context.Context, groups operator.Groups) (terminate.Group, error) {
+	all, err := groups.Describe(ctx)
+	if err != nil {
+		return terminate.Group{}, err
+	}
+	g := terminate.Group{Name: groups[0].Name, Desired: int(aws.ToInt32(all[0].DesiredCapacity)), Lifecycle: map[string]string{}}
+	for _, in := range all[0].Instances {
+		g.Lifecycle[aws.ToString(in.InstanceId)] = string(in.LifecycleState)
+	}
+	return g, nil
+}
+
+// surveyWithout asks another instance than the one that is replaced, which may be cut off. If none
+// responds, it reads CloudWatch.
+func surveyWithout(ctx context.Context, c *command.Call, settings *config.Config, id string) (look.Surveyor, error) {
+	observer, err := c.Observe(ctx, id)
+	return func(ctx context.Context) (*status.Survey, error) {
+		v, err := look.Survey(c.Target).Through(ctx, observer)
+		if err != nil && c.Stack != nil && settings.LogGroup != "" {
+			return look.InCloudWatch(c.Stack, settings)(ctx)
+		}
+		return v, err
+	}, err
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// settings is what settings --json prints.
+type settings struct {
+	Parameters []lifecycle.Setting `json:"parameters"` // none without a stack
+	Outputs    map[string]string   `json:"outputs"`
+	Variables  map[string]string   `json:"variables"` // of the daemons; none without a group
+}
+
+func newSettingsCommand() *cobra.Command {
+	var all bool
+	cmd := command.New(&cobra.Command{
+		Use:   "settings",
+		Short: "show a cluster's settings",
+		Long: `Show the parameters of a cluster's stack that differ from their defaults, its
+outputs, and the variables of its daemons. To change a parameter, run update with
+--set NAME=VALUE.`,
+		Example: "  etcd-appliance settings prod --all",
+	}, command.Is{Runs: command.OnStack, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
+		s, err := readSettings(ctx, c)
+		if err != nil {
+			return err
+		}
+		if c.JSON {
+			return c.PrintJSON(s)
+		}
+		return s.print(c.Out, all)
+	})
+	cmd.Flags().BoolVar(&all, "all", false, "also show the parameters that have their default")
+	return cmd
+}
+
+func readSettings(ctx context.Context, c *command.Call) (s settings, err error) {
+	s.Parameters, s.Outputs, err = c.Session().Settings(ctx, c.Name)
+	if errors.Is(err, lifecycle.ErrNoStack) {
+		err = nil
+	}
+	if err != nil {
+		return s, err
+	}
+	t, err := operator.Find(ctx, c.Name, c.Command.Flags(), func(_ context.Context, s *operator.Stack) { s.Variables = nil })
+	if err == nil && t.Stack != nil {
+		s.Variables = t.Stack.Variables // they include the group's other tags
+		maps.DeleteFunc(s.Variables, func(name, value string) bool { return value == "" || !strings.HasPrefix(strings.ToLower(name), "etcd") })
+	}
+	return s, err
+}
+
+func (s *settings) print(out io.Writer, all bool) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	section := func(title string, values map[string]string) {
+		if len(values) > 0 {
+			fmt.Fprintln(table, title)
+		}
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			fmt.Fprintf(table, "  %s\t%s\n", cli.Escaped(name), cli.Escaped(values[name]))
+		}
+	}
+	parameters := map[string]string{}
+	for _, p := range s.Parameters {
+		if p.Actual != "" {
+			parameters[p.Name] = fmt.Sprintf("%s (a tag of the group overrides %q)", p.Actual, p.Value)
+		} else if all || !p.IsDefault {
+			parameters[p.Name] = p.Value
+		}
+	}
+	section("Parameters", parameters)
+	section("Outputs", s.Outputs)
+	section("Daemons", s.Variables)
+	return table.Flush()
+}

@@ -1,0 +1,191 @@
+package machine_test
+
+import (
+	"encoding/json"
+	"errors"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/iamtest"
+)
+
+// user is a new user, who knows the cluster only from the program's output.
+type user struct{ *laptop }
+
+// TestManual does every task of the manual from a laptop without a route, etcdctl or the AWS CLI.
+func TestManual(t *testing.T) {
+	long(t)
+	u := user{laptopOf(t, &cluster{name: "shop", stopWatching: func() {}})}
+	u.caller, u.release = "admin@kim", []string{"--release", release}
+	cloud.Record()
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"create", u.createsShop}, {"admit", u.enforces}, {"logs and replace", u.replaces}, {"revert", u.revertsDeletion},
+		{"snapshot", u.restoresSnapshot}, {"recover", u.pastesRemedy}, {"delete", u.deletesShop},
+	} {
+		t.Run(step.name, step.run)
+	}
+	policy, err := exec.CommandContext(t.Context(), product, "template", "operator-policy", "--cluster-name", "shop", "--region", region, "--account", awsfake.AccountID).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	iamtest.Allows(t, "the operator", string(policy), cloud.TakeRequests(u.caller), "autoscaling:TerminateInstanceInAutoScalingGroup", "s3:PutObject")
+}
+
+func (u user) types(t *testing.T, input string, code int, pattern, line string) string {
+	t.Helper()
+	return u.run(t, input, code, pattern, strings.Fields(line)...)
+}
+
+type listedMember struct{ Instance, Address, Role string }
+
+// awaits returns the members and the remedy once the verdict of status matches a pattern.
+func (u user) awaits(t *testing.T, pattern string) (members []listedMember, remedy string) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(2 * time.Second) {
+		var status struct {
+			Members []listedMember
+			Verdict struct {
+				Title, Cause string
+				Remedy       struct{ Text string }
+			}
+		}
+		out, _ := u.command(t.Context(), "status", "shop", "--json").Output() // its exit code is the health
+		_ = json.Unmarshal(out, &status)
+		v := status.Verdict
+		if regexp.MustCompile(pattern).MatchString(v.Title + ". " + v.Cause + " " + v.Remedy.Text) {
+			return status.Members, v.Remedy.Text
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the verdict is %+v, want %s", v, pattern)
+		}
+	}
+}
+
+const allHealthy = "^Healthy. 3 of 3"
+
+func (u user) createsShop(t *testing.T) {
+	create := "create shop --env ETCD_APPLIANCE_DNS_TTL=2s --env ETCD_APPLIANCE_DNS_PROPAGATION=0s " + strings.Join(u.release, " ")
+	u.types(t, "", 0, `"changes": true.*"label": "Cost"`, create+" --json")
+	u.types(t, "y\n", 0, "waiting for the instances to form.*shop is ready", create)
+	u.types(t, "", 0, `shop +Healthy +3\.7\S* +3 m6i.large`, "list")
+	u.types(t, "", 0, "OnQuorumLoss +recover.*Endpoint +https://shop.*ETCD_APPLIANCE_DNS_TTL +2s", "settings shop")
+	u.types(t, "", 0, "started: create, by.*admin/kim.*ended: create", "events shop")
+	u.types(t, "", 0, "^shop\n|\nshop\n", "__complete status sh")
+}
+
+func (u user) enforces(t *testing.T) {
+	u.types(t, "n\n", 1, "Systems Manager keeps the keys and values.*canceled", "etcdctl --stack shop put /legacy/a 1")
+	u.types(t, "y\n", 0, "OK", "etcdctl --stack shop put /legacy/a 1")
+	const admit = "admit app --prefix /app/ --enforce --stack shop"
+	u.types(t, "n\n", 1, "Admits +app: /app/.*Locks out +the clients of /legacy/.*Connected.*canceled", admit)
+	u.types(t, "", 0, "Authentication Status: false", "etcdctl auth status --stack shop")
+	u.types(t, "y\n", 0, "Authentication is enabled.*export ETCDCTL_CACERT=", admit)
+	members, _ := u.awaits(t, allHealthy)
+	app, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + members[0].Address + ":2379"}, TLS: u.identity(t), DialTimeout: 10 * time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer app.Close()
+	put(t, app, "/app/key", "first")
+	if _, err := app.Get(t.Context(), "/legacy/a"); !errors.Is(err, rpctypes.ErrPermissionDenied) {
+		t.Errorf("another prefix: got %v, want a refusal", err)
+	}
+	u.types(t, "y\n", 0, "/app/key\nfirst\n", "etcdctl --stack shop get /app/ --prefix")
+}
+
+func (u user) replaces(t *testing.T) {
+	members, _ := u.awaits(t, allHealthy)
+	if members[0].Role == "leader" {
+		members[0], members[1] = members[1], members[0]
+	}
+	broken, healthy := members[0].Instance, members[1].Instance
+	sh(t, cloud.Machine(broken), `cd /opt/etcd/3.7 && mv etcd real &&
+printf '#!/bin/sh\ncase "$*" in *--name*) echo the disk controller has failed >&2; exit 1;; esac\nexec /opt/etcd/3.7/real "$@"\n' >etcd && chmod +x etcd && pkill -KILL -x etcd`)
+	_, remedy := u.awaits(t, "^Degraded.*etcd-appliance logs")
+	u.types(t, "", 1, "Degraded", "status shop")
+	u.types(t, "", 0, "the disk controller has failed", pasted(t, remedy))
+	u.types(t, "", 0, "the installation.*the service.*the disk controller has failed", "logs shop --journal --lines 40 "+broken)
+	u.types(t, "y\n", 1, "no quorum without "+healthy, "replace shop "+healthy)
+	u.types(t, "y\n", 0, "unhealthy.*2 healthy voters of 3.*is replaced", "replace shop "+broken)
+	u.types(t, "", 0, "the disk controller has failed", "logs shop --level warn "+broken)
+}
+
+// pasted returns the arguments of the last command in a remedy.
+func pasted(t *testing.T, remedy string) string {
+	t.Helper()
+	all := regexp.MustCompile("`etcd-appliance ([^`]*)`").FindAllStringSubmatch(remedy, -1)
+	if len(all) == 0 {
+		t.Fatalf("the remedy %q has no command", remedy)
+	}
+	return all[len(all)-1][1]
+}
+
+func (u user) revertsDeletion(t *testing.T) {
+	at := time.Now().UTC().Format(time.RFC3339)
+	time.Sleep(2 * time.Second) // the archive has whole seconds
+	u.types(t, "", 0, "\n1\n", "etcdctl --stack shop --yes del /app/key")
+	u.types(t, "", 0, `"changes": true.*/app/key = first`, "revert shop --prefix /app/ --json --at "+at)
+	u.types(t, "", 0, "reverted 1 key", "revert shop --prefix /app/ --yes --at "+at)
+	u.types(t, "", 0, "\nfirst\n", "etcdctl --stack shop --yes get /app/key")
+}
+
+func (u user) restoresSnapshot(t *testing.T) {
+	u.types(t, "", 0, "OK", "etcdctl --stack shop --yes put /app/key saved")
+	saved := u.types(t, "", 0, "wrote revision", "snapshot save --stack shop shop.db")
+	u.types(t, "", 0, "OK", "etcdctl --stack shop --yes put /app/key later")
+	_, restore, _ := strings.Cut(saved, "run etcd-appliance ")
+	out := u.types(t, "y\nn\n", 1, "uploading shop.db.*Inspect it.*not approved", restore)
+	inspect := regexp.MustCompile(`etcd-appliance (etcdctl .*) ''`).FindStringSubmatch(out)
+	if inspect == nil {
+		t.Fatal("the restore has not said how to inspect its data")
+	}
+	u.types(t, "y\n", 0, "\nsaved\n", inspect[1]+" /app/key")
+	u.types(t, "y\n", 0, "Continuing the restore.*The cluster is restored", restore)
+}
+
+func (u user) pastesRemedy(t *testing.T) {
+	u.types(t, "", 0, "OK", "etcdctl --stack shop --yes put /app/key survives")
+	var members []listedMember
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(2 * time.Second) { // CloudWatch may still have the old cluster
+		if out, _ := u.command(t.Context(), "etcdctl", "--stack", "shop", "member", "list").Output(); strings.Count(string(out), "false") == 3 {
+			break
+		}
+	}
+	members, _ = u.awaits(t, allHealthy)
+	lost := []string{members[0].Instance, members[1].Instance}
+	for _, id := range lost {
+		cloud.Machine(id).PowerCut() // or they would leave the cluster
+	}
+	if _, err := ec2.NewFromConfig(cloud.AWS(region)).TerminateInstances(t.Context(), &ec2.TerminateInstancesInput{InstanceIds: lost}); err != nil {
+		t.Fatal(err)
+	}
+	_, remedy := u.awaits(t, "automatically within")
+	u.types(t, "", 1, "To do it now, run `etcd-appliance recover --stack shop`", "status shop")
+	u.types(t, "y\n", 1, "only copy", "replace shop "+members[2].Instance)
+	u.types(t, "y\n", 0, "The new cluster is serving", pasted(t, remedy))
+	u.awaits(t, allHealthy)
+	u.types(t, "", 0, "\nsurvives\n", "etcdctl --stack shop --yes get /app/key")
+}
+
+func (u user) deletesShop(t *testing.T) {
+	u.types(t, "shop\n", 0, "shop is deleted", "delete shop")
+	u.types(t, "", 0, "shop +Deleted", "list")
+	u.types(t, "", 1, "^Deleted. To bring it back", "status shop")
+	u.types(t, "", 0, "any revision", "archive list shop")
+	u.types(t, "", 0, "wrote revision", "snapshot save --stack shop last.db")
+	u.types(t, "shop\n", 0, "Deleted the bucket.*deleted and purged", "delete shop --purge")
+	if _, streams := cloud.LogGroup(region, "/etcd-appliance/shop"); len(streams) > 0 {
+		t.Errorf("the log group has %d streams after the purge, want none", len(streams))
+	}
+}
