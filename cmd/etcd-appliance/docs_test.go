@@ -47,6 +47,9 @@ func exists(line string) string {
 	if err != nil {
 		return err.Error()
 	}
+	if cmd.DisableFlagParsing { // it passes unknown flags on to another program
+		return ""
+	}
 	for _, flag := range flagName.FindAllStringSubmatch(line, -1) {
 		if !hasFlag(cmd, flag[1]) {
 			return "it has no flag --" + flag[1]

@@ -63,10 +63,11 @@ grep -q ^etcd: etc/passwd || { echo etcd:x:2379:2379::/:/bin/sh >>etc/passwd; ec
 yes | head -1000 >mnt/answers
 cp "$DAEMON" mnt/bin/etcd-appliance
 program() { cat >"$1"; chmod 755 "$1"; }
-# The program has the role of the instance, or of an application that asks for a certificate. The aws command line has that of the operator.
+# The program has the role of the instance, or of an application that asks for a certificate.
+# replace and the aws command line have that of the operator.
 program usr/bin/etcd-appliance <<END
 #!/bin/sh
-case " \$* " in *" --from "*) ROLE=app@pod-1 ;; esac
+case " \$* " in *" --from "*) ROLE=app@pod-1 ;; " replace "*) ROLE=operator ;; esac
 AWS_ACCESS_KEY_ID=\${ROLE:-$INSTANCE} exec /mnt/bin/etcd-appliance "\$@"
 END
 # What make does is tested elsewhere: here it only has to know the target.
@@ -126,6 +127,7 @@ func openMachine(ctx context.Context, t *testing.T, r *rig.Rig, on *clusterview.
 		"ETCD_APPLIANCE_CLUSTER_NAME=releaseetcd", "ETCD_APPLIANCE_HOSTED_ZONE=" + strings.TrimPrefix(*zones.HostedZones[0].Id, "/hostedzone/"),
 		"ETCD_APPLIANCE_ETCD_VERSION=" + r.Options().EtcdVersion, "ETCD_APPLIANCE_ARCHIVE=s3://backups/releaseetcd",
 		"ETCD_APPLIANCE_STATUS_ADDRESS=" + rig.StatusAddress(on), "ETCD_APPLIANCE_LOG_GROUP=" + r.LogGroup(),
+		"ETCD_APPLIANCE_GROUP=" + r.Options().Group, // it lacks a stack's prefix, by which --stack knows an instance without data
 	}
 	if r.Options().Authority {
 		settings = append(settings, "ETCD_APPLIANCE_AUTHORITY_KEY="+rig.AuthorityKey)
@@ -196,7 +198,7 @@ func (m *machine) try(commands string) (said string, err error) {
 
 var exampleTime = regexp.MustCompile(`2026-12-17 \d\d:\d\d:\d\d`)
 
-// translate replaces what differs between the examples of the pages and the rig.
+// translate replaces the addresses and instances of the examples by those of the rig.
 func (m *machine) translate(commands string) string {
 	members := []clusterview.Instance{m.on}
 	for _, i := range m.rig.Latest().InService() {
@@ -204,15 +206,12 @@ func (m *machine) translate(commands string) string {
 			members = append(members, i)
 		}
 	}
-	pairs := []string{
-		"127.0.0.1:2381", rig.StatusAddress(&m.on), "127.0.0.1:", m.on.Address + ":",
-		"etcd-cluster-releaseetcd", "releaseetcd", "my-group", "releaseetcd", "alias/etcd-releaseetcd", rig.AuthorityKey,
-	}
+	pairs := []string{"127.0.0.1:2381", rig.StatusAddress(&m.on), "127.0.0.1:", m.on.Address + ":"}
 	for n, i := range members {
 		pairs = append(pairs, fmt.Sprintf("10.0.0.%d:", 11+n), i.Address+":")
 	}
 	if len(members) > 1 {
-		pairs = append(pairs, "i-...", members[1].ID)
+		pairs = append(pairs, "i-...", members[1].ID, "i-0123456789abcdef0", members[1].ID)
 	}
 	return strings.NewReplacer(pairs...).Replace(commands)
 }

@@ -96,7 +96,7 @@ func TestReadme_InstallsAsPrinted(t *testing.T) {
 	var block string
 	for _, c := range commandsOf(t, filepath.Join(checkout, "README.md")) {
 		if c.reason == t.Name() {
-			block = c.text
+			block = c.printed
 		}
 	}
 	l.paste(block, "y\n", "!no usable subnet.*no route to AWS")

@@ -69,11 +69,11 @@ func TestDocs_CommandsWork(t *testing.T) {
 	}
 }
 
-// connectsEtcdctl returns the command of docs/operations.md that every page expects before etcdctl.
+// connectsEtcdctl returns the command of docs/operations.md that connects a plain etcdctl.
 func connectsEtcdctl(t *testing.T) string {
 	t.Helper()
 	for _, c := range commandsOf(t, filepath.Join(checkout, "docs", "operations.md")) {
-		if strings.Contains(c.text, "cert --user root") {
+		if strings.Contains(c.text, "--user root --days 1") {
 			return c.text
 		}
 	}

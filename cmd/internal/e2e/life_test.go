@@ -244,7 +244,7 @@ func (l *life) revert() {
 
 	m := l.login(l.Latest().InService()[0])
 	block := exampleTime.ReplaceAllString(blocksBelow(readPage(l.t, "recovery.md"), "Revert keys")[0], at)
-	m.run(strings.ReplaceAll(block, "/prod/", prefix))
+	m.run(strings.ReplaceAll(block, "/app/", prefix))
 	if stray := l.run("etcdctl get " + prefix + "-stray"); stray != "" {
 		l.t.Errorf("a key that was created after %s is left: %s", at, stray)
 	}

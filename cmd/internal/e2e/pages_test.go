@@ -8,15 +8,34 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 )
 
 // command is a block of commands of the documentation. Each one is run: by TestDocs_CommandsWork, or by the test that the page names after
 // the language, as in "```sh TestDocs_RestoresTwice". What no test can run names there what it needs: "```sh needs CloudFormation".
 type command struct {
-	page   string
-	line   int
-	reason string // why TestDocs_CommandsWork does not run it; empty if it does
-	text   string
+	page    string
+	line    int
+	reason  string // why TestDocs_CommandsWork does not run it; empty if it does
+	printed string
+	text    string // with the names of the rig
+}
+
+var exampleCluster = regexp.MustCompile(`\bprod\b`)
+
+// withRigNames replaces the names of the manual's cluster, prod, by those of a rig.
+func withRigNames(text string) string {
+	text = strings.NewReplacer("etcd-prod.internal", "elephant.example.org", "etcd-cluster-prod", "prod", "my-group", "prod").Replace(text)
+	return exampleCluster.ReplaceAllString(text, "releaseetcd")
+}
+
+func TestDocs_NamesBecomeThoseOfRig(t *testing.T) {
+	const printed = "status prod --stack prod prod.etcd-prod.internal etcd-cluster-prod s3://my-backups/prod production alias/etcd-prod"
+	const want = "status releaseetcd --stack releaseetcd releaseetcd.elephant.example.org releaseetcd s3://my-backups/releaseetcd production " + rig.AuthorityKey
+	if got := withRigNames(printed); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
 }
 
 // developerPages have only commands that develop this project. CI runs those.
@@ -55,7 +74,8 @@ func commandsOf(t *testing.T, page string) (list []command) {
 		case language == "":
 			t.Errorf("%s:%d: the block has no language: write sh for commands, and text for output", page, line)
 		case language == "sh":
-			list = append(list, command{page, line, reason, strings.ReplaceAll("\n"+body, "\n"+indent, "\n")[1:]})
+			printed := strings.ReplaceAll("\n"+body, "\n"+indent, "\n")[1:]
+			list = append(list, command{page, line, reason, printed, withRigNames(printed)})
 		}
 	}
 	return list
@@ -70,12 +90,13 @@ func readPage(t *testing.T, name string) string {
 	return string(text)
 }
 
-// blocksBelow returns the fenced blocks in a section of a page, without the indentation of a list.
+// blocksBelow returns the fenced blocks in a section of a page, with the names of the rig and
+// without the indentation of a list.
 func blocksBelow(page, heading string) (blocks []string) {
 	_, section, _ := strings.Cut(page, fmt.Sprintf("\n## %s\n", heading))
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, m := range fencedBlock.FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, strings.ReplaceAll("\n"+m[3], "\n"+m[1], "\n"))
+		blocks = append(blocks, withRigNames(strings.ReplaceAll("\n"+m[3], "\n"+m[1], "\n")))
 	}
 	return blocks
 }

@@ -57,7 +57,7 @@ func (c *archivedCluster) follow(step string) string {
 	return string(out)
 }
 
-// failBack lets the old region restore its stale archive, and follows docs/archive.md. Then it
+// failBack lets the old region restore its stale archive, and follows docs/backups.md. Then it
 // empties an object of the first cluster.
 func (c *archivedCluster) failBack(steps []string, failover uint64) {
 	t, replica := c.t, &archive.Bucket{S3: motoS3(c.endpoint), Name: "my-replica", Prefix: "releaseetcd/"}
@@ -109,7 +109,8 @@ func TestDocs_SurvivesLostRegion(t *testing.T) {
 	old.put(0, 100)
 	old.etcdctl("put", role, "app")
 	old.archived()
-	for _, step := range stepsFor(t, "backups.md", 3) {
+	steps := stepsFor(t, "backups.md", 5)
+	for _, step := range steps[:3] {
 		old.follow(step)
 	}
 	objects := func() []archive.Object {
@@ -160,10 +161,9 @@ func TestDocs_SurvivesLostRegion(t *testing.T) {
 	if keys, allowed := next.keys(&view.InService()[0]), next.etcdctl("get", role); len(keys) != 100 || allowed == "" {
 		t.Errorf("the cluster is back with %d of 100 keys, and the role %q", len(keys), allowed)
 	}
-	steps := stepsFor(t, "archive.md", 2)
 	t.Run("fail back", func(t *testing.T) {
 		old.t, next.t = t, t
 		next.etcdctl("put", "key/0100", "after the failover")
-		old.failBack(steps, view.ClusterIDs()[0])
+		old.failBack(steps[3:], view.ClusterIDs()[0])
 	})
 }
