@@ -7,7 +7,7 @@ ARG ETCDVERSION
 LABEL org.opencontainers.image.title="etcd-appliance" \
       org.opencontainers.image.description="runs etcd on the instances of an EC2 auto-scaling group" \
       org.opencontainers.image.source="https://github.com/etcd-appliance/etcd-appliance" \
-      org.opencontainers.image.documentation="https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/install.md" \
+      org.opencontainers.image.documentation="https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/README.md" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"

@@ -41,7 +41,7 @@ const (
 var instructions = map[Action]string{
 	Wait:          "Wait: the daemons repair this.",
 	Correct:       "Correct the setting, permission or file that the report names.",
-	Investigate:   "Read the log: `etcd-appliance logs INSTANCE`.",
+	Investigate:   "Read the log: `etcd-appliance logs INSTANCE --level warn`.",
 	FreeSpace:     "Free space, or raise the limit.",
 	StartMembers:  "Start the other members, and do not terminate an instance.",
 	CheckOthers:   "Check the other instances with `etcd-appliance status`. Only if no member serves, run `etcd-appliance recover`.",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -29,10 +30,19 @@ func TestRemedies_AreInTheRunbook(t *testing.T) {
 				links = append(links, fmt.Sprintf("[%s](#%[1]s)", code))
 			}
 		}
-		table += fmt.Sprintf("| `%s` | %s | %s |\n", action, Remedy{action, "the named instance"}, strings.Join(links, ", "))
+		table += fmt.Sprintf("| `%s` | %s | %s |\n", action, inRunbook(action), strings.Join(links, ", "))
 	}
 	page, err := os.ReadFile("../docs/reports.md")
 	if err != nil || !strings.Contains(string(page), table+"\n") {
 		t.Errorf("%v: docs/reports.md must have this table:\n%s", err, table)
 	}
+}
+
+// inRunbook returns an instruction for the manual's cluster, as it works on a laptop.
+func inRunbook(action Action) string {
+	text := regexp.MustCompile(`etcd-appliance((?: [a-z]+)+)`).ReplaceAllString(Remedy{action, "INSTANCE"}.String(), "etcd-appliance$1 --stack prod")
+	if action == Recover {
+		return strings.ReplaceAll(text, "` on INSTANCE", "`")
+	}
+	return strings.ReplaceAll(text, "` on INSTANCE", " --instance INSTANCE`")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 )
 
 func newListCommand() *cobra.Command {
@@ -46,7 +47,7 @@ func printClusters(c *command.Call, clusters []lifecycle.Cluster) error {
 			instances = strings.TrimSpace(fmt.Sprint(one.Instances, " ", one.InstanceType))
 		}
 		if one.DatabaseBytes > 0 {
-			database = fmt.Sprintf("%.1f MiB", float64(one.DatabaseBytes)/(1<<20))
+			database = status.Size(uint64(one.DatabaseBytes))
 		}
 		for _, cell := range []string{one.Name, one.Health, one.Etcd, instances, database} {
 			fmt.Fprint(table, events.Printable(cmp.Or(cell, "-")), "\t")

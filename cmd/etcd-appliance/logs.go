@@ -81,6 +81,8 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --lines: %d is out of range", f.Lines), fmt.Sprint("use a number from 1 to ", mostLogLines)))
 	case c.Stack == nil && (len(f.Instances) == 0 || f.journal):
 		return cli.UsageError(cli.WithHint(errors.New("no other machine is specified"), "name the cluster; on an instance, run journalctl --unit etcd-appliance"))
+	case len(f.Instances) == 0 && c.Stack.Group == "":
+		return c.Stack.Missing()
 	case len(f.Instances) == 0:
 		return cli.WithHint(fmt.Errorf("%s has no running instances", c.Name), "name a former one; etcd-appliance events shows their IDs")
 	case f.journal:

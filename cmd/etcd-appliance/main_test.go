@@ -28,7 +28,7 @@ func TestCommandLine_ExitCodesAndOutput(t *testing.T) {
 		{nil, 78, "etcd-appliance: no command given\n"}, // the units do not restart the daemon after this code
 		{[]string{"rum"}, cli.ExitUsage, "etcd-appliance: unknown command \"rum\"\netcd-appliance: hint: did you mean \"run\"?\n"},
 		{[]string{"craete", "--stack", "prod"}, cli.ExitUsage, "unknown command \"craete\"\netcd-appliance: hint: did you mean \"create\"?\n"},
-		{[]string{"delete", "--yes"}, cli.ExitUsage, "--yes requires --stack"},
+		{[]string{"delete", "--yes"}, cli.ExitUsage, "no stack specified"},
 		{[]string{"update", "--stack", ""}, cli.ExitUsage, "no stack specified"},
 		{[]string{"demo", "--plain"}, cli.ExitUsage, "hint: run etcd-appliance-dev demo\n"},
 		{[]string{"run", "x"}, cli.ExitUsage, "hint: etcd-appliance run --help shows how it is used\n"},
@@ -49,5 +49,12 @@ func TestCommandLine_ExitCodesAndOutput(t *testing.T) {
 				t.Errorf("code %d, stdout %q, stderr %q; want code %d and %q", code, &stdout, &stderr, tt.code, tt.want)
 			}
 		})
+	}
+}
+
+func TestDelete_TakesNoVariableForYes(t *testing.T) {
+	t.Setenv("ETCD_APPLIANCE_STACK", "prod")
+	if code, text := output(t, "delete --yes"); code != cli.ExitUsage || !strings.Contains(text, "--yes requires --stack") {
+		t.Errorf("got the exit code %d and %q, want a refusal", code, text)
 	}
 }

@@ -68,12 +68,12 @@ func describeGroup(ctx context.Context, groups operator.Groups) (terminate.Group
 }
 
 // surveyWithout asks another instance than the one that is replaced, which may be cut off. If none
-// responds, it reads CloudWatch.
+// knows the members, it reads CloudWatch.
 func surveyWithout(ctx context.Context, c *command.Call, settings *config.Config, id string) (look.Surveyor, error) {
 	observer, err := c.Observe(ctx, id)
 	return func(ctx context.Context) (*status.Survey, error) {
 		v, err := look.Survey(c.Target).Through(ctx, observer)
-		if err != nil && c.Stack != nil && settings.LogGroup != "" {
+		if isUnknown := err != nil || len(v.Members) == 0; isUnknown && c.Stack != nil && settings.LogGroup != "" {
 			return look.InCloudWatch(c.Stack, settings)(ctx)
 		}
 		return v, err

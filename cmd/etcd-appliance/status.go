@@ -134,6 +134,9 @@ func watchStatus(ctx context.Context, c *command.Call, survey look.Surveyor) err
 		if ctx.Err() != nil {
 			return nil
 		}
+		if err != nil && c.Stack != nil && c.Stack.Group == "" { // a misspelled name
+			return err
+		}
 		fmt.Fprint(c.Out, clear)
 		switch {
 		case err != nil:

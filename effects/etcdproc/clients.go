@@ -14,7 +14,7 @@ func (s *Supervisor) ShedClients(address string) (stop func(), err error) {
 		return nil, err
 	}
 	if stop, err = shed.Start(s.Inspect().PID, s.o.ClientPort, own); err != nil {
-		return nil, fmt.Errorf("%w; see docs/service.md#permission-to-shed-clients", err)
+		return nil, fmt.Errorf("%w; see docs/instance.md#permission-to-shed-clients", err)
 	}
 	return stop, nil
 }

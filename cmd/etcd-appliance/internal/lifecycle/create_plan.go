@@ -214,7 +214,7 @@ func (c *creation) planNetwork(ctx context.Context) (err error) {
 	for _, subnet := range c.subnets {
 		ids = append(ids, *subnet.SubnetId)
 		if c.vpc.egressOf(&subnet) == noEgress {
-			c.warnings = append(c.warnings, *subnet.SubnetId+" has no route to AWS, so it needs VPC endpoints or a proxy: docs/install.md#restricted-accounts")
+			c.warnings = append(c.warnings, *subnet.SubnetId+" has no route to AWS, so it needs VPC endpoints or a proxy: docs/configuration.md#restricted-accounts")
 		}
 	}
 	zones := len(zonesOf(c.subnets))
@@ -344,11 +344,11 @@ func (c *creation) describePlan() {
 		c.show("Replaces", "the KMS alias %s with one of the stack, for the same key", c.alias)
 	}
 	isPublic := slices.ContainsFunc(c.subnets, func(s ec2types.Subnet) bool { return aws.ToBool(s.MapPublicIpOnLaunch) })
-	c.show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: docs/install.md#cost", monthlyCost(p, &c.instance, isPublic))
+	c.show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: docs/lifecycle.md#cost", monthlyCost(p, &c.instance, isPublic))
 	c.showFindings(&c.findings)
 }
 
-// monthlyCost estimates USD from the list prices in docs/install.md#cost. It scales the price of
+// monthlyCost estimates USD from the list prices in docs/lifecycle.md#cost. It scales the price of
 // m6i.large, 0.096 an hour, by vCPUs and memory.
 func monthlyCost(p parameters, t *instanceType, hasPublicAddress bool) float64 {
 	const hours, rootVolume, services = 730, 8, 8.1

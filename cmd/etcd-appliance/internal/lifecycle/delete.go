@@ -105,7 +105,7 @@ func (d *deletion) check(ctx context.Context) error {
 		return nil
 	case d.group.isEmpty(): // only the archive is left to check
 	case d.left.bucket == "":
-		return refuse("take a snapshot (docs/backups.md#snapshot-files), and add --force or --purge", "%s has no archive, so all its data would be lost", k.name)
+		return refuse("take a snapshot (docs/backups.md#snapshots-without-an-archive), and add --force or --purge", "%s has no archive, so all its data would be lost", k.name)
 	case !k.isMonitored():
 		return refuse("check the archive with etcd-appliance archive verify --stack "+k.name+forceHint, "without CloudWatch, the state of the archive is unknown")
 	}

@@ -192,13 +192,13 @@ func TestView_HasStateMembersAndFacts(t *testing.T) {
 // A tunnel to the status port of one instance leads a browser to no other.
 func TestView_LinksOnlyPagesThatTheBrowserReaches(t *testing.T) {
 	seen := &Survey{Here: Status{Address: "10.0.0.2"}, Others: []Agent{{Instance: "i-a", Address: "10.0.0.1", Status: &Status{}}, {Instance: "i-c", Address: "10.0.0.3"}}}
-	for host, want := range map[string][2]string{ // the page of i-a, and the address in the command
-		"10.0.0.2:2381": {"http://10.0.0.1:2381/", "10.0.0.3"}, "ip-10-0-0-2.ec2.internal:2381": {"http://10.0.0.1:2381/", "10.0.0.3"},
-		"localhost:2382": {"", "10.0.0.1"}, "127.0.0.1:2381": {"", "10.0.0.1"}, "[::1]:2381": {"", "10.0.0.1"},
+	for host, want := range map[string][2]string{ // the page of i-a, and the instance in the command
+		"10.0.0.2:2381": {"http://10.0.0.1:2381/", "i-c"}, "ip-10-0-0-2.ec2.internal:2381": {"http://10.0.0.1:2381/", "i-c"},
+		"localhost:2382": {"", "i-a"}, "127.0.0.1:2381": {"", "i-a"}, "[::1]:2381": {"", "i-a"},
 	} {
 		v := view{Members: []row{{Name: "i-a"}, {Name: "i-b", Here: true}, {Name: "i-c"}}}
 		v.link(seen, host, "2381")
-		if got := v.Members[0].Page; got != want[0] || v.Members[2].Page != "" || v.Hidden != "ssh -L 2382:127.0.0.1:2381 "+want[1] {
+		if got := v.Members[0].Page; got != want[0] || v.Members[2].Page != "" || !strings.HasPrefix(v.Hidden, "aws ssm start-session --target "+want[1]+" ") {
 			t.Errorf("%s: links %+v, command %q", host, v.Members, v.Hidden)
 		}
 	}

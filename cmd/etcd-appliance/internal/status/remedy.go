@@ -39,7 +39,11 @@ func (v *Survey) remedyOf(report states.Report) *Remedy {
 	for _, s := range v.Statuses() {
 		i := slices.IndexFunc(s.Remedies, func(r Remedy) bool { return r.Report == report.Code })
 		if i >= 0 && slices.Contains(s.Reports, report) {
-			return &s.Remedies[i]
+			remedy := s.Remedies[i]
+			if remedy.Action == states.Investigate && remedy.Instance == "" { // the daemon has logged what it reports
+				remedy.Text = states.Remedy{Action: remedy.Action, Instance: s.Instance}.String()
+			}
+			return &remedy
 		}
 	}
 	if report.Code == states.DaemonSilent { // the survey has found it

@@ -56,7 +56,7 @@ func (d *Disk) Mark() string { return mark(d.free() < diskRunsLow, d.full()) }
 func (d *Disk) full() bool { return d.free() < diskIsFull }
 
 func (d *Disk) String() string {
-	return fmt.Sprintf("%s of %s free", inBytes(d.Free), inBytes(d.Size))
+	return fmt.Sprintf("%s of %s free", Size(d.Free), Size(d.Size))
 }
 
 // Mark returns a warning if the database has reached its quota or nearly so.
@@ -66,11 +66,11 @@ func (d *Database) Mark() string {
 }
 
 func (d *Database) String() string {
-	size := inBytes(uint64(d.Size)) //nolint:gosec // sizes are positive
+	size := Size(uint64(d.Size)) //nolint:gosec // sizes are positive
 	if d.Quota == 0 {
 		return size + ", no quota"
 	}
-	return fmt.Sprintf("%s of the %s quota", size, inBytes(uint64(d.Quota))) //nolint:gosec // as above
+	return fmt.Sprintf("%s of the %s quota", size, Size(uint64(d.Quota))) //nolint:gosec // as above
 }
 
 // upkeep returns when the database was last compacted and defragmented, as far as this is known.
@@ -137,8 +137,8 @@ var alarms = []alarmKind{
 // alarmed returns the reason why a member with an alarm is not ready.
 func alarmed(kind string) string { return "etcd has raised the alarm " + kind }
 
-// inBytes formats a size with a unit and at most three digits.
-func inBytes(n uint64) string {
+// Size formats a size with a unit and at most three digits.
+func Size(n uint64) string {
 	size, units := float64(n), []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	for size >= 1000 && len(units) > 1 {
 		size, units = size/1024, units[1:]

@@ -57,7 +57,7 @@ func TestInBytes_HasAtMostThreeDigits(t *testing.T) {
 	for n, want := range map[uint64]string{
 		0: "0 B", 999: "999 B", 1000: "1 KiB", 20480: "20 KiB", 1 << 20: "1 MiB", 1536 << 20: "1.5 GiB", 999 << 30: "999 GiB", 1 << 40: "1 TiB", 5000 << 40: "5000 TiB",
 	} {
-		if got := inBytes(n); got != want {
+		if got := Size(n); got != want {
 			t.Errorf("%d: %s, want %s", n, got, want)
 		}
 	}

@@ -1,0 +1,107 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// call returns the call that a command line makes, without running it.
+func call(t *testing.T, is Is, line string) (c *Call) {
+	t.Helper()
+	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"})
+	AddAccountFlags(root)
+	cmd := New(&cobra.Command{Use: "revert", Args: cobra.ArbitraryArgs}, is, nil)
+	new(operator.EtcdFlags).Add(cmd.Flags())
+	cmd.Flags().Var(new(operator.Repeated), "prefix", "")
+	new(operator.PastTime).Add(cmd.Flags(), "at", "")
+	cli.Public.Set(cmd.Flags(), "at")
+	kept := &cobra.Command{Use: "kept"}
+	kept.AddCommand(New(&cobra.Command{Use: "diff"}, Is{}, nil))
+	root.AddCommand(cmd, kept, New(&cobra.Command{Use: "create"}, Is{NeedsName: true}, nil), &cobra.Command{Use: "version"})
+	if err := cmd.ParseFlags(strings.Fields(line)); err != nil {
+		t.Fatal(err)
+	}
+	return &Call{Command: cmd, Args: cmd.Flags().Args(), is: is, Name: "prod"}
+}
+
+func TestSend_OmitsSecretsAndLocalFiles(t *testing.T) {
+	for _, c := range []struct{ typed, sent, refusal string }{
+		{typed: "--stack prod --instance i-a --profile p --prefix a,b --prefix c --at 10m --yes", sent: "revert --prefix=a,b --prefix=c --at=10m"},
+		{typed: "--json --dry-run -- -name", sent: "revert --dry-run -- -name"},
+		{typed: "--user root:secret", sent: "revert --user=root", refusal: "password"},
+		{typed: "--key key.pem", sent: "revert --key=key.pem", refusal: "--key names a file"},
+		{typed: strings.Repeat("'", 9000), sent: "revert " + strings.Repeat("'", 9000), refusal: "longer than"},
+	} {
+		call := call(t, Is{As: Instance, Changes: Immediately}, c.typed)
+		line := call.Line()
+		why := unsendable(call.Command.Flags(), line)
+		if got := strings.Join(line, " "); got != c.sent || !strings.Contains(why, c.refusal) || (why == "") != (c.refusal == "") {
+			t.Errorf("%.100s: got %.100q and the refusal %q, want %.100q and %q", c.typed, got, why, c.sent, c.refusal)
+		}
+	}
+}
+
+func TestRecord_NamesNoKey(t *testing.T) {
+	const want = "revert --at 10m --yes"
+	if got := call(t, Is{Changes: Immediately}, "--prefix /secret --user root:secret --at 10m --yes /key").publicLine(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestComplete_NamesAccountAndCluster(t *testing.T) {
+	c := call(t, Is{}, "--region eu-west-1")
+	for text, want := range map[string]string{
+		"run `etcd-appliance kept diff X`; etcd-appliance is a program": "run `etcd-appliance --region eu-west-1 kept diff --stack prod X`; etcd-appliance is a program",
+		"etcd-appliance revert, or etcd-appliance revert --stack a":     "etcd-appliance --region eu-west-1 revert --stack prod, or etcd-appliance --region eu-west-1 revert --stack a",
+		"etcd-appliance revert --endpoints=a:1":                         "etcd-appliance --region eu-west-1 revert --endpoints=a:1",
+		"etcd-appliance create other":                                   "etcd-appliance --region eu-west-1 create other",
+		"etcd-appliance version":                                        "etcd-appliance --region eu-west-1 version",
+		"sudo etcd-appliance revert, etcd-appliance reverted":           "sudo etcd-appliance revert, etcd-appliance reverted",
+	} {
+		if got := c.Complete(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		} else if again := c.Complete(got); again != got {
+			t.Errorf("a second time: got %q, want %q", again, got)
+		}
+	}
+}
+
+func TestOwnWords_LeavesTheRestToTheOtherProgram(t *testing.T) {
+	flags := New(&cobra.Command{Use: "etcdctl"}, Is{Changes: AfterPrompt}, nil).Flags()
+	for line, want := range map[string]string{
+		"--stack prod get /a --prefix":   "[--stack prod] [get /a --prefix]",
+		"get /a --yes --stack=prod -w j": "[--yes --stack=prod] [get /a -w j]",
+		"--yes -- put /a --stack":        "[--yes] [put /a --stack]",
+		"put -- /a --yes":                "[] [put -- /a --yes]",
+	} {
+		if got := fmt.Sprint(ownWords(flags, strings.Fields(line))); got != want {
+			t.Errorf("%s: got %s, want %s", line, got, want)
+		}
+	}
+}
+
+func TestJSON_IsADryRunDespiteYes(t *testing.T) {
+	var out bytes.Buffer
+	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"}, New(&cobra.Command{Use: "wipe"}, Is{Runs: OnStack, Changes: AfterPrompt}, func(ctx context.Context, c *Call) error {
+		c.Show("Loses", "a")
+		c.Show("", "b")
+		if c.Confirm(ctx, "Wipe?") {
+			t.Error("the plan is confirmed")
+		}
+		return operator.ErrCanceled
+	}))
+	AddAccountFlags(root)
+	code := cli.Run(t.Context(), root, []string{"wipe", "prod", "--yes", "--json"}, &out, &out)
+	const want = `{"command":"wipe","cluster":"prod","changes":true,"plan":[{"label":"Loses","text":"a"},{"label":"Loses","text":"b"}]}`
+	if got := strings.Join(strings.Fields(out.String()), ""); code != cli.ExitOK || got != want {
+		t.Errorf("got the exit code %d and %s, want %s", code, got, want)
+	}
+}

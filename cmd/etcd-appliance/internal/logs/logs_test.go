@@ -1,0 +1,58 @@
+package logs
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs"
+	"github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs/types"
+	"github.com/rs/zerolog"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+)
+
+func TestConsole_ShowsTheEndOfABoot(t *testing.T) {
+	cloud := instancetest.AtDesk(t)
+	var id string
+	cloud.Do(func(c *awsfake.Cloud) {
+		one := aws.Int32(1)
+		c.AutoScaling("operator").CreateAutoScalingGroup(t.Context(), &autoscaling.CreateAutoScalingGroupInput{AutoScalingGroupName: aws.String("g"), MinSize: one, MaxSize: one})
+		id = c.Instances()[0].ID
+		c.SetConsole(id, "booting\r\ncloud-init: no route to S3\r\n")
+	})
+	if got, err := Console(t.Context(), id, 1); err != nil || got != "cloud-init: no route to S3\n" {
+		t.Errorf("got %q and %v, want the last line", got, err)
+	}
+}
+
+func TestReader_ShowsEachLineOnce(t *testing.T) {
+	instancetest.AtDesk(t)
+	settings, err := operator.Settings(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, name, at := cloudwatchlogs.NewFromConfig(settings), aws.String("group"), time.Now().UnixMilli()
+	client.CreateLogGroup(t.Context(), &cloudwatchlogs.CreateLogGroupInput{LogGroupName: name})
+	client.CreateLogStream(t.Context(), &cloudwatchlogs.CreateLogStreamInput{LogGroupName: name, LogStreamName: aws.String("i-a")})
+	var out strings.Builder
+	r := Reader{Request: Request{Instances: []string{"i-a", "i-b"}, Lines: 10, Level: zerolog.WarnLevel}, Group: cloudwatch.OpenWith(settings, *name), Out: &out}
+	for _, line := range []string{`{"level":"warn","message":"a\u001b[2J"}`, `{"level":"info","message":"b"}`, `{"level":"error","message":"c","revision":176722598800036}`} {
+		client.PutLogEvents(t.Context(), &cloudwatchlogs.PutLogEventsInput{
+			LogGroupName: name, LogStreamName: aws.String("i-a"), LogEvents: []types.InputLogEvent{{Timestamp: &at, Message: &line}},
+		})
+		if silent, err := r.Print(t.Context()); err != nil || !slices.Equal(silent, []string{"i-b"}) {
+			t.Fatalf("got %v and %v, want that i-b has no log", silent, err)
+		}
+	}
+	begin := operator.UTC(time.UnixMilli(at)) + "  i-a  "
+	if want := begin + "warn   daemon   a [2J\n" + begin + "error  daemon   c  revision=176722598800036\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}
