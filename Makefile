@@ -75,9 +75,15 @@ N ?= 1000
 START := $(shell date +%s)
 say    = @printf '\n== %s (at %d s)\n' '$(1)' $$(( $$(date +%s) - $(START) ))
 
+EVERYDAY := build test check demo sim
+DESCRIBE := awk -F ':.*\#\# ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
+
 .PHONY: help
 help: ## list these targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
+	@echo 'Everyday'
+	@for target in $(EVERYDAY); do grep "^$$target:.*## " Makefile; done | $(DESCRIBE)
+	@echo 'Others'
+	@grep -E '^[a-z0-9-]+:.*## ' Makefile | grep -v $(EVERYDAY:%=-e ^%:) | $(DESCRIBE)
 
 ##### Build
 

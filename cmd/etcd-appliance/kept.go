@@ -160,29 +160,38 @@ func (i *keptItem) state() string {
 func newKeptDeleteCommand(k *keptData) *cobra.Command {
 	return command.New(&cobra.Command{
 		Use:   "delete NAME",
-		Short: "delete kept data from this instance and clear its report",
-		Long: `Delete a kept directory from this instance, and dismiss its notice in the
+		Short: "delete kept data and clear its report",
+		Long: `Delete a kept directory from its instance, and dismiss its notice in the
 archive. Any archived copy remains until you delete it from S3.`,
 		Example: "  etcd-appliance kept delete --stack prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
 	}, command.Is{
 		As: command.Instance, Changes: command.AfterPrompt,
 		When: func(c *command.Call, is *command.Is) {
-			if k.needsKept(c, is); c.Stack != nil && len(c.Stack.Instances()) > 0 && c.Flag("archive") == "" {
-				is.Runs = command.OnInstance // the data on its disk would be reported again
+			if k.needsKept(c, is); c.Stack != nil && len(c.Stack.Instances()) > 0 {
+				is.Runs = command.OnInstance
 			}
 		},
-	}, func(ctx context.Context, c *command.Call) error {
-		item, err := k.findAny(ctx, c.Args[0])
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(c.Out, "%s (%s): %s.\n", cli.Escaped(item.name), item.where(), item.state())
-		if !c.Confirm(ctx, "Delete this data?") {
-			return cli.WithHint(errors.New("nothing was deleted"), "answer y, or add --yes")
-		}
-		return k.delete(ctx, c.Out, item)
-	})
+		Send: func(ctx context.Context, c *command.Call) error {
+			if _, err := k.findAny(ctx, c.Args[0]); err != nil || c.Flag("instance") != "" {
+				return c.Send(ctx, c.Out, c.Line())
+			}
+			c.RecordIn(ctx, k.daemon.LogGroup) // a notice in the archive needs no instance
+			return k.confirmDeletion(ctx, c)
+		},
+	}, k.confirmDeletion)
+}
+
+func (k *keptData) confirmDeletion(ctx context.Context, c *command.Call) error {
+	item, err := k.findAny(ctx, c.Args[0])
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(c.Out, "%s (%s): %s.\n", cli.Escaped(item.name), item.where(), item.state())
+	if !c.Confirm(ctx, "Delete this data?") {
+		return cli.WithHint(errors.New("nothing was deleted"), "answer y, or add --yes")
+	}
+	return k.delete(ctx, c.Out, item)
 }
 
 func (k *keptData) delete(ctx context.Context, out io.Writer, item keptItem) error {

@@ -104,7 +104,7 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 	}
 	switch {
 	case f.follow && ctx.Err() != nil:
-		return nil
+		return nil //nolint:nilerr // Ctrl-C is its normal end
 	case err != nil || c.JSON || c.Stack == nil:
 		return err
 	}

@@ -59,7 +59,7 @@ func (s *Summary) addTier(tier plan.Tier, o TierSummary) {
 	for why, n := range o.Excuses { // in any order: sums of integers
 		add(&t.Excuses, why, n)
 	}
-	for row, cost := range o.Costs { // in any order: maxima
+	for row, cost := range o.Costs { // in any order: maxima by row
 		t.Costs.Add(row, cost)
 	}
 	s.Tiers[tier] = t

@@ -83,4 +83,4 @@ func (v *Survey) adviceFor(code states.Code) string {
 	return exampleCluster.ReplaceAllStringFunc(docs.Report(string(code)), func(line string) string { return strings.TrimSuffix(line, "prod") + name })
 }
 
-var exampleCluster = regexp.MustCompile("etcd-appliance [a-z -]* prod\\b")
+var exampleCluster = regexp.MustCompile(`etcd-appliance [a-z -]* prod\b`)
