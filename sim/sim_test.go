@@ -147,6 +147,19 @@ func TestRun_RestoresTheCluster(t *testing.T) {
 	}
 }
 
+// Among all faults, few seeds cut most voters off from AWS and let an operator run recover outside.
+func TestSeedsOfPartitionsHaveOneCluster(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= 25; seed++ {
+		p := fault.Alone(seed, fault.ZoneIsolated)
+		p.Nodes, p.Hook, p.Chaos, p.Quiet = 3, true, plan.Span(20*time.Minute), plan.Span(time.Minute)
+		p.Rates[0].Every = plan.Span(5 * time.Minute)
+		if r := Run(world.Options{Plan: &p}); r.Violation != nil {
+			t.Fatalf("%s\n%v", p, r.Violation)
+		}
+	}
+}
+
 // converge runs a group without other faults than those of its plan until it is whole, and returns the member list and the leader.
 func converge(t *testing.T, p plan.Plan, chaos time.Duration) (members []string, leader string) {
 	t.Helper()

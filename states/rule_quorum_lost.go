@@ -11,8 +11,10 @@ func (t *turn) recoverCluster(v *verdict) {
 	if applies {
 		atMost(&v.needs.Group, slow)
 	}
-	// The time also runs while a leaving member reads its hook.
-	t.quorumEnded.advance(t.Now, t.RecoverAfter > 0 && t.Cluster.Known == No && t.quorumTerminated())
+	// The time also runs while a leaving member reads its hook. In other states it ends, because the
+	// next server may be another cluster's.
+	mayApplySoon := t.State == Leaving && t.RecoverAfter > 0 && t.Cluster.Known == No
+	t.quorumEnded.advance(t.Now, (applies || mayApplySoon) && t.quorumTerminated())
 	if !applies || t.quorumEnded.since.IsZero() {
 		return
 	}

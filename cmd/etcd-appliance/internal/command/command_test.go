@@ -34,7 +34,7 @@ func call(t *testing.T, is Is, line string) (c *Call) {
 
 func TestSend_OmitsSecretsAndLocalFiles(t *testing.T) {
 	for _, c := range []struct{ typed, sent, refusal string }{
-		{typed: "--stack prod --instance i-a --profile p --prefix a,b --prefix c --at 10m --yes", sent: "revert --prefix=a,b --prefix=c --at=10m"},
+		{typed: "--stack prod --instance i-a --profile p --prefix a,b --prefix c --at 10m --yes", sent: "revert --at=10m --prefix=a,b --prefix=c"},
 		{typed: "--json --dry-run -- -name", sent: "revert --dry-run -- -name"},
 		{typed: "--user root:secret", sent: "revert --user=root", refusal: "password"},
 		{typed: "--key key.pem", sent: "revert --key=key.pem", refusal: "--key names a file"},

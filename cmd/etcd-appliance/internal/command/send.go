@@ -28,9 +28,9 @@ func (c *Call) line(args, more []string, without ...string) []string {
 		without = append(without, "json")
 	}
 	line := append(c.path(), more...)
-	c.Command.Flags().Visit(func(f *pflag.Flag) {
+	for _, f := range c.givenFlags() {
 		if cli.StaysHere.IsOn(f) || slices.Contains(without, f.Name) {
-			return
+			continue
 		}
 		values := []string{f.Value.String()}
 		if list, ok := f.Value.(interface{ GetSlice() []string }); ok {
@@ -46,11 +46,18 @@ func (c *Call) line(args, more []string, without ...string) []string {
 				line = append(line, "--"+f.Name+"="+value)
 			}
 		}
-	})
+	}
 	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
 		line = append(line, "--")
 	}
 	return append(line, args...)
+}
+
+// givenFlags returns the flags of the command line by name, so that any order resumes the same command.
+func (c *Call) givenFlags() (given []*pflag.Flag) {
+	c.Command.Flags().Visit(func(f *pflag.Flag) { given = append(given, f) })
+	slices.SortFunc(given, func(a, b *pflag.Flag) int { return strings.Compare(a.Name, b.Name) })
+	return given
 }
 
 // unsendable returns why a command line cannot be sent to an instance, or an empty string.
