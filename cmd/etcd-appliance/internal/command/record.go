@@ -31,7 +31,10 @@ type record struct {
 // RecordIn records the start of a command that changes something, and later its end. Without a log
 // group it records nothing more. A command that runs [OnStack] calls it once it knows the group.
 func (c *Call) RecordIn(ctx context.Context, logGroup string) {
-	c.record = nil
+	if c.record != nil {
+		<-c.record.started // it must not arrive after the log group's deletion
+		c.record = nil
+	}
 	if logGroup == "" || c.is.Changes == Nothing || c.DryRun || c.Query != "" { // a query's sender records it
 		return
 	}
