@@ -43,7 +43,7 @@ func certificateByRole(ctx context.Context, t *testing.T, r *rig.Rig, member *cl
 	if out, err := command("web@pod-1", cert...); err != nil {
 		t.Fatalf("cert after admit: %v\n%s", err, out)
 	}
-	if out, err := command("operator", append([]string{"allow", role, "--user=app"}, allow...)...); err != nil || out != role+" gets certificates for the user app.\n" {
+	if out, err := command("operator", append([]string{"allow", role, "--user=app"}, allow...)...); err != nil || !strings.HasSuffix(out, role+" gets certificates for the user app.\n") {
 		t.Fatalf("allow: %v\n%s", err, out)
 	}
 	if out, err := command("web@pod-1", cert...); err != nil || !strings.Contains(out, "ETCDCTL_CERT="+dir+"/app.pem") {

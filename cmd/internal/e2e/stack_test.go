@@ -23,7 +23,7 @@ func fromLaptop(ctx context.Context, t *testing.T, r *rig.Rig, args string, code
 	cmd := exec.CommandContext(ctx, rigtest.Daemon(t), strings.Fields(args)...)
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(r.Cloud.Env("admin@ada", ""), "AWS_EC2_METADATA_DISABLED=true", "ETCD_APPLIANCE_STACK=releaseetcd",
-		"ETCDCTL_ENDPOINTS=http://127.0.0.1:9", "ETCD_APPLIANCE_ARCHIVE=s3://other/cluster")
+		"ETCDCTL_ENDPOINTS=http://127.0.0.1:9", "ETCD_APPLIANCE_ARCHIVE=s3://other/cluster", "PATH="+rigtest.Etcd(t)+"/bin")
 	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !regexp.MustCompile(pattern).Match(out) {
 		return fmt.Errorf("%s: want the exit code %d and %s: %w\n%s", args, code, pattern, err, out)
 	}
@@ -67,6 +67,19 @@ func TestStack_NameIsEnough(t *testing.T) {
 	expect("cert --user app", 0, "https://releaseetcd.elephant.example.org:2379")
 	expect("ca", 0, "BEGIN CERTIFICATE")
 	expect("allow arn:aws:iam::123456789012:role/app --user app", 0, "app")
+	expect("etcdctl put SECRET-other 1 --yes", 0, "^OK\n$")
+	expect("etcdctl del SECRET-other", 1, "Runs +etcdctl del(?s:.*)canceled")
+	expect("snapshot save a.db", 0, "^cluster [^\n]*\nwrote revision")
+	expect("logs --lines 1 "+first.ID, 0, `^\d{4}-[^\n]*\n$`)
+	for _, change := range []string{
+		"etcdctl del SECRET-other", "replace " + first.ID, "admit app --prefix /app/ --enforce", "allow arn:aws:iam::123456789012:role/app --remove",
+		"roll --to 3.7 --cancel --nameserver " + r.Cloud.DNS(), "drill --nameserver " + r.Cloud.DNS(),
+	} {
+		expect(change+" --yes --json", 0, `"changes": true`)
+	}
+	expect("etcdctl get SECRET-other", 0, "^SECRET-other\n1\n$")
+	expect("etcdctl auth status", 0, "Status: false")
+	expect("allow --json", 0, `"user":"app"`)
 	expect("unlock", 0, "The upgrade lock is free")
 	expect("recover", 1, "the cluster has a leader")
 	expect("rekey --new-key alias/none", 1, "alias/none is not found")
