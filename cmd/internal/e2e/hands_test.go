@@ -50,11 +50,15 @@ func (h *handwork) force() {
 }
 
 // forceApart opens the data once with --force-new-cluster, where no member or client reaches it.
-func (h *handwork) forceApart() {
+func (h *handwork) forceApart() { h.useApart(func(string) {}) }
+
+// useApart is [handwork.forceApart], and calls use with the server's client URL.
+func (h *handwork) useApart(use func(url string)) {
 	client, peer := "http://"+h.member.Address+":12379", "http://"+h.member.Address+":12380"
 	server := rigtest.Run(h.t, h.command[0], "--data-dir="+h.data(h.member), "--name="+h.member.ID, "--force-new-cluster",
 		"--listen-client-urls="+client, "--advertise-client-urls="+client, "--listen-peer-urls="+peer)
 	server.WaitOutput(h.t, "ready to serve client requests")
+	use(client)
 	h.must(server.Process.Kill())
 	server.WaitEnd(h.t, -1)
 	for _, other := range othersThan(h.Latest(), h.member.ID) {

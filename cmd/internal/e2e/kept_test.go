@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
@@ -62,43 +64,39 @@ func (c *archivedCluster) expectNothingKept() {
 }
 
 // loseAllButOneCopy leaves the keys 10 to 29 on one disk alone, in a cluster that continues without
-// them. It returns the instance with that disk.
+// them: they are written to a member that was forced. It returns the instance with that disk.
 func loseAllButOneCopy(c *archivedCluster, view *clusterview.View) *clusterview.Instance {
 	c.t.Helper()
-	leader, _ := view.Leader()
-	followers := othersThan(view, leader.ID)
-	last := &handwork{archivedCluster: c, member: leader}
-	forced := &handwork{archivedCluster: c, member: followers[0]}
-	wiped := &handwork{archivedCluster: c, member: followers[1]}
+	follower, _ := view.Follower()
+	last := &handwork{archivedCluster: c, member: follower, spared: map[string]int{}}
 	c.put(0, 10)
 	c.put(0, 10) // forcing discards entries whose commit the log has not recorded, which the next entry does
-	c.keys(&forced.member)
-	forced.stop()
-	c.put(10, 30)
-	// etcd writes its database every 100 ms, and before a snapshot. Writes that only the log has are
-	// reported as possible ones, without a count.
-	if out, err := etcdctlOn(c.ctx, c.t, c.Rig, &leader, "snapshot", "save", filepath.Join(c.t.TempDir(), "db")).CombinedOutput(); err != nil {
-		c.t.Fatalf("%v\n%s", err, out)
-	}
+	c.keys(&last.member)
 	last.stop()
-	wiped.stop()
-	if err := os.RemoveAll(wiped.data(wiped.member)); err != nil {
-		c.t.Fatal(err)
-	}
-	forced.forceAndLeave() // its daemon would not start a server on that data
-	forced.release()
-	wiped.release()
+	last.useApart(func(url string) {
+		last.must(withClient(c.ctx, url, nil, func(ctx context.Context, etcd *clientv3.Client) error {
+			for n := 10; n < 30; n++ {
+				if _, err := etcd.Put(ctx, fmt.Sprintf("key/%04d", n), strings.Repeat("x", n)); err != nil {
+					return err
+				}
+			}
+			// etcd writes its database every 100 ms, and before a hash. Writes that only the log has
+			// are reported as possible ones, without a count.
+			_, err := etcd.HashKV(ctx, url, 0)
+			return err
+		}))
+	})
+	last.release()
 	if _, err := c.Wait(c.ctx, func(v *clusterview.View) error {
-		if now, _ := v.Instance(wiped.member.ID); now.Etcd.MemberID == 0 || now.Etcd.MemberID == wiped.member.Etcd.MemberID || now.Etcd.Learner {
-			return errors.New("the instance without data has not joined the forced member")
+		if now, _ := v.Instance(follower.ID); now.Etcd.MemberID == follower.Etcd.MemberID {
+			return errors.New("the forced member has not joined again")
 		}
-		return nil
+		return v.Healthy(3)
 	}); err != nil {
 		c.t.Fatal(err)
 	}
-	last.release()
 	c.expect(0, 10)
-	return &leader
+	return &follower
 }
 
 func TestKept_LastCopyIsKeptAndReported(t *testing.T) {

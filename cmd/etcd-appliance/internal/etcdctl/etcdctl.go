@@ -31,6 +31,7 @@ var verbs = map[string]verb{
 	"member list": {true, true}, "endpoint": {true, true}, "alarm list": {true, true}, "auth status": {true, true}, "version": {true, true},
 	"user list": {true, true}, "user get": {true, true}, "role list": {true, true}, "lease list": {true, true}, "help": {true, true},
 	"member": {showsNoData: true}, "alarm": {showsNoData: true}, "auth": {showsNoData: true}, "defrag": {showsNoData: true},
+	"downgrade validate": {true, true}, "downgrade": {showsNoData: true},
 	"compact": {showsNoData: true}, "compaction": {showsNoData: true}, "move-leader": {showsNoData: true},
 	"user": {}, "role": {}, "lease": {}, "snapshot": {reads: true},
 }
