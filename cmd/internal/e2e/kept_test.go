@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -80,9 +81,14 @@ func loseAllButOneCopy(c *archivedCluster, view *clusterview.View) *clusterview.
 					return err
 				}
 			}
-			// etcd writes its database every 100 ms, and before a hash. Writes that only the log has
+			// etcd writes its database every 100 ms, and before a snapshot. Writes that only the log has
 			// are reported as possible ones, without a count.
-			_, err := etcd.HashKV(ctx, url, 0)
+			snapshot, err := etcd.Snapshot(ctx)
+			if err != nil {
+				return err
+			}
+			defer snapshot.Close()
+			_, err = io.Copy(io.Discard, snapshot)
 			return err
 		}))
 	})
