@@ -31,8 +31,8 @@ type record struct {
 // RecordIn records the start of a command that changes something, and later its end. Without a log
 // group it records nothing more. A command that runs [OnStack] calls it once it knows the group.
 func (c *Call) RecordIn(ctx context.Context, logGroup string) {
-	if c.record != nil {
-		<-c.record.started // it must not arrive after the log group's deletion
+	if c.record != nil { // its start must not arrive after the log group's deletion
+		c.warnUnrecorded(<-c.record.started)
 		c.record = nil
 	}
 	if logGroup == "" || c.is.Changes == Nothing || c.DryRun || c.Query != "" { // a query's sender records it
@@ -57,8 +57,12 @@ func (c *Call) recordEnd(ctx context.Context, err error) {
 	if unrecorded == nil {
 		unrecorded = r.add(ctx, end+c.publicLine()+r.outcome)
 	}
-	if unrecorded != nil {
-		c.Note("warning: cannot record this command in the event log: %v", unrecorded)
+	c.warnUnrecorded(unrecorded)
+}
+
+func (c *Call) warnUnrecorded(err error) {
+	if err != nil {
+		c.Note("warning: cannot record this command in the event log: %v", err)
 	}
 }
 
