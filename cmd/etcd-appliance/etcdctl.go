@@ -60,7 +60,7 @@ passes no standard input.`,
 		operator.WaitsFor(ctx, "etcdctl")
 		return etcdctl.Run(ctx, c.Terminal, &settings, endpoints, c.Args)
 	})
-	cmd.Flags().BoolVar(&noInput, "no-input", false, "give etcdctl no input, because that of a command from another machine never ends")
+	cmd.Flags().BoolVar(&noInput, "no-input", false, "give etcdctl no input, because a relayed command's input never ends")
 	_ = cmd.Flags().MarkHidden("no-input") // the flag exists
 	return cmd
 }

@@ -198,7 +198,7 @@ func (m *machine) try(commands string) (said string, err error) {
 
 var exampleTime = regexp.MustCompile(`2026-12-17 \d\d:\d\d:\d\d`)
 
-// translate replaces the addresses and instances of the examples by those of the rig.
+// translate replaces the addresses and instances of the examples with the rig's.
 func (m *machine) translate(commands string) string {
 	members := []clusterview.Instance{m.on}
 	for _, i := range m.rig.Latest().InService() {

@@ -24,7 +24,7 @@ type command struct {
 
 var exampleCluster = regexp.MustCompile(`\bprod\b`)
 
-// withRigNames replaces the names of the manual's cluster, prod, by those of a rig.
+// withRigNames replaces the names of the manual's cluster, prod, with a rig's names.
 func withRigNames(text string) string {
 	text = strings.NewReplacer("etcd-prod.internal", "elephant.example.org", "etcd-cluster-prod", "prod", "my-group", "prod").Replace(text)
 	return exampleCluster.ReplaceAllString(text, "releaseetcd")

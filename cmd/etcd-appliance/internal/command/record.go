@@ -25,7 +25,7 @@ import (
 type record struct {
 	logGroup string
 	started  chan error
-	outcome  string // what it has done to the data
+	outcome  string // the command's effect on the data
 }
 
 // RecordIn records the start of a command that changes something, and later its end. Without a log
@@ -79,7 +79,7 @@ func (r *record) add(ctx context.Context, what string) error {
 }
 
 // End returns an error unless an operation that replaces the cluster has had its effect. Its event
-// says what it has done to the data.
+// states the effect on the data.
 func (c *Call) End(o operation.Outcome, err error) error {
 	switch {
 	case o.Declined:

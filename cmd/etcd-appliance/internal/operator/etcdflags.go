@@ -32,7 +32,7 @@ type EtcdFlags struct {
 	NoLocal bool
 }
 
-// Add adds the flags to those of a command.
+// Add adds the flags to a command's flag set.
 func (e *EtcdFlags) Add(flags *pflag.FlagSet) {
 	e.endpoints.add(flags)
 	for _, f := range []struct {
@@ -71,7 +71,7 @@ func (c *Cluster) String() string {
 	return fmt.Sprintf("cluster %s at %s", archive.ClusterID(c.id), strings.Join(c.members, ", "))
 }
 
-// Named reports whether the operator has named a cluster. Otherwise it is that of this instance, if
+// Named reports whether the operator has named a cluster. The default is this instance's cluster, if
 // there is one.
 func (e *EtcdFlags) Named(t *Target) bool {
 	if len(e.endpoints) > 0 || t.Stack != nil {
@@ -88,7 +88,7 @@ func (e *EtcdFlags) Named(t *Target) bool {
 	return wrong != nil || len(others) > 0
 }
 
-// Open connects to the cluster, by default that of this instance.
+// Open connects to the cluster, by default this instance's.
 func (e *EtcdFlags) Open(ctx context.Context, t *Target) (*Cluster, error) {
 	to, own, err := e.find(ctx, t)
 	if err != nil {
@@ -111,7 +111,7 @@ func (e *EtcdFlags) Open(ctx context.Context, t *Target) (*Cluster, error) {
 	return c, nil
 }
 
-// find returns how to connect to the cluster. If it is that of this instance, own is its ID.
+// find returns how to connect to the cluster. For this instance's cluster, own is the cluster ID.
 func (e *EtcdFlags) find(ctx context.Context, t *Target) (to etcdclient.Config, own uint64, err error) {
 	to.Dir = e.Dir
 	files := e.files
@@ -169,7 +169,7 @@ func (e *EtcdFlags) connectStack(ctx context.Context, t *Target, to *etcdclient.
 	return files, err
 }
 
-// clientTLS returns the configuration for connections. Without a CA, it trusts those of the system,
+// clientTLS returns the configuration for connections. Without a CA, it trusts the system's CAs,
 // as etcdctl does.
 func clientTLS(files tlsfiles.Files, name string) (*tls.Config, error) {
 	if err := files.Skipped(); err != nil {

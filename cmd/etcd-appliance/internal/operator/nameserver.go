@@ -17,7 +17,7 @@ func AddNameserver(flags *pflag.FlagSet, value *string) {
 	cli.Manual.Set(flags, "nameserver")
 }
 
-// Nameserver returns the host and port of a name server, by default that of the system.
+// Nameserver returns the host and port of a name server, by default the system's.
 func Nameserver(given string) (string, error) {
 	if given == "" {
 		found, err := dns.ClientConfigFromFile("/etc/resolv.conf")

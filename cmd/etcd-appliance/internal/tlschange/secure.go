@@ -128,7 +128,7 @@ func (s *securer) plan(members int) string {
 	return fmt.Sprintf("Each of the %d members restarts twice, one at a time, leader last. Clients that use HTTP are not affected.\nThe key is %s.", members, s.key)
 }
 
-// leastEncryption returns that of the member that is most behind.
+// leastEncryption returns the lowest encryption stage among the members.
 func leastEncryption(members []states.Member) states.Encryption {
 	least := states.Encrypted
 	for i := range members {
