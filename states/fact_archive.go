@@ -41,6 +41,18 @@ func (a *Archive) behind(now time.Time) time.Duration { return now.Sub(later(a.S
 // archiveDelay is how far the archive may fall behind before that is reported.
 const archiveDelay = time.Minute
 
+// Mark is the newest mark in the archive. The leader's writer adds one every [MarkEvery] while the
+// cluster has a quorum and the archive is complete.
+type Mark struct {
+	ReadAt  time.Time // when the last successful read began; zero if there was none
+	Error   string    // why the last read failed
+	Cluster uint64    // 0 if there is no mark of the last 24 hours
+	Time    time.Time // the archive had every write before this
+}
+
+// MarkEvery is how often the writer adds a [Mark].
+const MarkEvery = time.Minute
+
 // Verification is the last verification of the archive, whichever instance has made it: the newest
 // revision was rebuilt from S3 alone, and compared with the cluster.
 type Verification struct {

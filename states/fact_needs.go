@@ -12,6 +12,7 @@ type Needs struct {
 	Cluster time.Duration // etcd
 	Ingress time.Duration // the security group
 	Holders time.Duration // the status ports of the other instances
+	Mark    time.Duration // S3: the newest mark of the archive
 	Wide    bool          // of etcd: the health of every member, not only of the local one
 	Catch   bool          // of the peers: wait a second for a server to listen; no rule sets it
 }
@@ -20,7 +21,7 @@ type Needs struct {
 // if no event wakes it. No rule that waits for time to pass needs to run more than once a second.
 func (n Needs) Soonest() time.Duration {
 	soonest := time.Second
-	for _, need := range [...]time.Duration{n.Group, n.Zone, n.Peers, n.Cluster, n.Ingress, n.Holders} {
+	for _, need := range [...]time.Duration{n.Group, n.Zone, n.Peers, n.Cluster, n.Ingress, n.Holders, n.Mark} {
 		if need > 0 {
 			soonest = min(soonest, need)
 		}

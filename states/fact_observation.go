@@ -34,6 +34,7 @@ type Observation struct {
 	Ending       Ending         // whether this daemon or this instance is being stopped
 	Upkeep       Upkeep         // what this daemon has last done for a healthy cluster
 	Archive      Archive        // the writer that archives the cluster
+	Mark         Mark           // when a cluster last had a quorum and a complete archive
 	Verification Verification   // the last verification of the archive
 	ArchiveMatch ArchiveMatch   // which members the archive agrees with
 	Earlier      Earlier        // archived data for a first cluster
