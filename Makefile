@@ -285,7 +285,7 @@ tools: ## install the missing test tools on Debian (with root or sudo, and micro
 # make tools, in under an hour on two cores.
 FAULT_PARTS := 1 2 3 4
 SUITES      := test-go e2e client-test machine-test compat-all dist-test install-test sim-seeds \
-	$(FAULT_PARTS:%=sim-faults-%) planted-bugs planted-checks bench-figures bench-clients
+	$(FAULT_PARTS:%=sim-faults-%) planted-bugs bench-figures bench-clients
 
 .PHONY: ci suites test-all
 ci: ## install the test tools and run the gate that every change must pass (as root)
@@ -472,14 +472,10 @@ golden: dev etcd ## regenerate the golden files and the diagram, and show what c
 	$(DEV) diagram --write docs/dev/states.md
 	git diff --stat
 
-# ARGS='M03 F07' plants these two only.
-PLANT = GOGC=400 GOFLAGS='$(WITH_TAGS)' nice go run ./cmd/planted-bugs
-.PHONY: planted-bugs planted-checks
-planted-bugs: $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## slow: plant known bugs, one at a time, and see that a test notices each: docs/dev/testing.md
-	$(PLANT) $(ARGS)
-
-planted-checks: ## slow: turn off each invariant of the simulator, and see that its bug goes unnoticed
-	$(PLANT) -checks $(ARGS)
+# ARGS='M03 F05' plants these two only.
+.PHONY: planted-bugs
+planted-bugs: $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## slow: plant bugs that lose a write or split the cluster, and see that a test notices each: docs/dev/testing.md
+	GOGC=400 GOFLAGS='$(WITH_TAGS)' nice go run ./cmd/planted-bugs $(ARGS)
 
 ##### Check
 

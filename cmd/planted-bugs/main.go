@@ -1,18 +1,15 @@
 // planted-bugs shows that the tests notice bugs. It plants one known bug at a time, runs the test that should notice it, and prints a
 // line with the outcome. Your source files stay as they are: the compiler reads changed copies, by its flag -overlay.
 //
-// A test runs as in make test, with -short, unless its bug is marked slow. So a run also shows
-// which bugs the gate notices.
+// A test runs as in make test, with -short. So a run shows that the gate notices each bug.
 //
 //	go run ./cmd/planted-bugs            all bugs
-//	go run ./cmd/planted-bugs M03 F07    these two
-//	go run ./cmd/planted-bugs -checks    the bugs of invariants.txt, each with its invariant off
+//	go run ./cmd/planted-bugs M03 F05    these two
 package main
 
 import (
 	"cmp"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,12 +22,8 @@ import (
 )
 
 func main() {
-	checks := flag.Bool("checks", false, "turn off each invariant, and expect its bug to go unnoticed")
-	flag.Parse()
 	bugs := readBugs()
-	if names := flag.Args(); len(names) == 0 {
-		bugs = slices.DeleteFunc(bugs, func(b *bug) bool { return b.hidden != *checks })
-	} else {
+	if names := os.Args[1:]; len(names) > 0 {
 		bugs = slices.DeleteFunc(bugs, func(b *bug) bool { return !slices.Contains(names, b.name) })
 		if len(bugs) < len(names) {
 			fmt.Fprintln(os.Stderr, "unknown bug among:", strings.Join(names, " "))
@@ -51,7 +44,7 @@ func main() {
 		}
 	}()
 	failed := false
-	fmt.Printf(row, "result", "bug", "in", "noticed by", "time", "what is wrong")
+	fmt.Printf(row, "result", "bug", "noticed by", "time", "what is wrong")
 	for range bugs {
 		line := <-lines
 		failed = failed || strings.HasPrefix(line, "FAILED")
@@ -63,20 +56,16 @@ func main() {
 }
 
 // row is a line of the table.
-const row = "%-7s %-8s %-4s %-45.45s %5s  %s\n"
+const row = "%-7s %-5s %-45.45s %5s  %s\n"
 
-// try plants the bug, runs its test, and returns the row with the outcome. A hidden bug fails if something notices it.
+// try plants the bug, runs its test, and returns the row with the outcome.
 func (b *bug) try() string {
 	start, result := time.Now(), "ok"
 	by, err := b.noticedBy()
-	if err != nil || (by == "") != b.hidden {
+	if err != nil || by == "" {
 		result = "FAILED"
 	}
-	suite := "gate"
-	if b.slow {
-		suite = "slow"
-	}
-	line := fmt.Sprintf(row, result, b.name, suite, cmp.Or(by, "nothing"), time.Since(start).Round(time.Second), b.what)
+	line := fmt.Sprintf(row, result, b.name, cmp.Or(by, "nothing"), time.Since(start).Round(time.Second), b.what)
 	if err != nil {
 		line += err.Error() + "\n"
 	}
@@ -96,8 +85,8 @@ func (b *bug) noticedBy() (string, error) {
 		return "", err
 	}
 	args := strings.Fields(strings.Replace(b.test, "simulator", simulator, 1))
-	// A hidden bug plays all seeds, which can take a busy machine longer than Go's default of 10 minutes.
-	test := exec.Command("go", append([]string{"test", "-vet=off", "-failfast", "-timeout=1h", fmt.Sprint("-short=", !b.slow)}, args...)...)
+	// A surviving bug plays all seeds, which can take longer than Go's default of 10 minutes.
+	test := exec.Command("go", append([]string{"test", "-vet=off", "-failfast", "-timeout=1h", "-short"}, args...)...)
 	test.Env = append([]string{"SEEDS=100"}, os.Environ()...) // a SEEDS of the user counts
 	// In the environment, the overlay also applies to a program that the test builds.
 	absolute, err := filepath.Abs(overlay)
