@@ -229,9 +229,10 @@ func TestTemplate_StackHasReleaseArchiveAndKey(t *testing.T) {
 	}
 }
 
-// Other user data replaces every instance, so the default must not even add an empty line.
+// Other user data replaces every instance, so the default must not even add an empty line. The
+// operator's own setting comes last, because the last value of a variable counts.
 func TestTemplate_StackRecoversOnlyOnRequest(t *testing.T) {
-	for value, line := range map[string]string{"": "", "recover": "      ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n"} {
+	for value, line := range map[string]string{"": "", "recover": "      ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n      ETCD_APPLIANCE_RECOVER_AFTER=15s\n"} {
 		t.Run(value, func(t *testing.T) {
 			cloud := instancetest.AtDesk(t)
 			settings, err := awsclient.Settings(t.Context())

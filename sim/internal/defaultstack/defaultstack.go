@@ -24,6 +24,9 @@ const MinHealthyPercentage = 100
 // MaxHealthyPercentage returns the share of the desired capacity that permits one more instance.
 func MaxHealthyPercentage(desired int) int { return 100 + (100+desired-1)/desired }
 
+// RecoverAfter is the daemon's setting with OnQuorumLoss=recover.
+const RecoverAfter = 15 * time.Second
+
 // TTL is the TTL of the DNS records.
 const TTL = 10 * time.Second
 

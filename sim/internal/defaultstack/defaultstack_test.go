@@ -18,6 +18,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/stack"
 )
 
+const templateFile = "../../../cmd/etcd-appliance/internal/templates/text/cloudformation.yaml"
+
 // placeholders match the lines of the template for policies, user data and alarms. The others are valid text.
 var placeholders = regexp.MustCompile(`(?m)^ *<% .* %>\n`)
 
@@ -25,7 +27,7 @@ var placeholders = regexp.MustCompile(`(?m)^ *<% .* %>\n`)
 // source of the template, because only packages in cmd may import the one that renders it.
 func create(t *testing.T, size int) (*stack.Stack, awsfake.Group) {
 	t.Helper()
-	text, err := os.ReadFile("../../../cmd/etcd-appliance/internal/templates/text/cloudformation.yaml")
+	text, err := os.ReadFile(templateFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,6 +78,18 @@ func TestDefaultStack_EqualsTheTemplate(t *testing.T) {
 				t.Errorf("by default the template lacks TLS or the archive: %v", s.Outputs)
 			}
 		})
+	}
+}
+
+// create omits the user data, so this reads the lines that OnQuorumLoss=recover adds to it.
+func TestRecoverAfter_EqualsTheTemplate(t *testing.T) {
+	text, err := os.ReadFile(templateFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	line := regexp.MustCompile(`Recovery: !If \[Recover, .*`).Find(text)
+	if want := fmt.Sprintf(`ETCD_APPLIANCE_RECOVER_AFTER=%s\n`, defaultstack.RecoverAfter); !strings.Contains(string(line), want) {
+		t.Errorf("the template has %q, which lacks %s", line, want)
 	}
 }
 

@@ -318,7 +318,7 @@ func (c *creation) describePlan() {
 		c.show("TLS", "KMS key: %s; operator: %s", newOr(p["AuthorityKeyArn"]), cmp.Or(p["OperatorRole"], "none"))
 	}
 	c.show("Also", "an auto-scaling group, a launch template, security groups, an IAM role, and termination protection")
-	c.show("Recovery", "%s after most instances are lost", map[string]string{"recover": "automatic", "wait": "manual"}[p["OnQuorumLoss"]])
+	c.show("Recovery", "%s", p.recovery())
 	c.show("Alarms", "%s", cmp.Or(p["AlarmEmail"], p["AlarmTopic"], "nobody is notified; add --email"))
 	if c.software != nil {
 		c.show("Release", "%s, stored in s3://%s", c.software, c.releases(p))
@@ -346,6 +346,17 @@ func (c *creation) describePlan() {
 	isPublic := slices.ContainsFunc(c.subnets, func(s ec2types.Subnet) bool { return aws.ToBool(s.MapPublicIpOnLaunch) })
 	c.show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: docs/lifecycle.md#cost", monthlyCost(p, &c.instance, isPublic))
 	c.showFindings(&c.findings)
+}
+
+// recovery describes what follows the loss of a majority.
+func (p parameters) recovery() string {
+	if p["OnQuorumLoss"] != "recover" {
+		return "manual after most instances are lost"
+	}
+	if wait := variablesOf(p["Settings"])["ETCD_APPLIANCE_RECOVER_AFTER"]; wait != "" {
+		return "automatic: " + wait + " after most instances are terminated, and five minutes later if they fail EC2's status checks"
+	}
+	return "automatic: within a minute if most instances are terminated, and after five minutes if they fail EC2's status checks"
 }
 
 // monthlyCost estimates USD from the list prices in docs/lifecycle.md#cost. It scales the price of

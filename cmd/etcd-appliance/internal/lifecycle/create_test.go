@@ -167,3 +167,11 @@ func TestMergeSettings_KeepsWhatIsNotNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestCreate_PlanSaysWhenRecoveryFollows(t *testing.T) {
+	d := newDesk(t)
+	d.session.DryRun = true
+	d.expect(d.create(), "Recovery +automatic: within a minute if most instances are terminated, and after five minutes if")
+	d.expect(d.create("Settings=ETCD_APPLIANCE_RECOVER_AFTER=10m"), "Recovery +automatic: 10m after most")
+	d.expect(d.create("OnQuorumLoss=wait"), "Recovery +manual")
+}

@@ -46,10 +46,15 @@ func (s *Session) showFindings(f *findings) {
 	}
 }
 
+// variablesOf returns the variables in the parameter Settings.
+func variablesOf(settings string) map[string]string {
+	return config.VariablesIn(strings.ReplaceAll(settings, ";", "\n"))
+}
+
 // etcdArgsOf returns the arguments that etcd gets from the parameter Settings, and the variables for
 // etcd that it does not get.
 func etcdArgsOf(settings string) (args, ignored []string) {
-	variables := config.VariablesIn(strings.ReplaceAll(settings, ";", "\n"))
+	variables := variablesOf(settings)
 	passes, _ := strconv.ParseBool(variables["ETCD_APPLIANCE_PASS_ETCD_ENV"])
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		switch flag, isEtcd := strings.CutPrefix(name, "ETCD_"); {

@@ -16,5 +16,5 @@ func withoutComments(text string) string {
 // statementPerLine joins the lines of each statement of a policy.
 func statementPerLine(policy string) string {
 	joined := regexp.MustCompile(`\n(?: {5,}| {4}(\}))`).ReplaceAllString(policy, " $1")
-	return strings.NewReplacer("{ ", "{", " }", "}", "[ ", "[", " ]", "]").Replace(joined)
+	return strings.NewReplacer("{ ", "{", " }", "}", "[ ", "[", " ]", "]", `, "`, `,"`).Replace(joined)
 }

@@ -52,7 +52,7 @@ Parameters:
     Type: String
     Default: wait
     AllowedValues: [wait, recover]
-    Description: If most instances are terminated, wait for an operator, or recover from a survivor after 5 minutes, which can lose the last writes
+    Description: If most instances are terminated, or fail their status checks for 5 minutes, wait for an operator, or recover, which can lose the last writes
   Source:
     Type: String
 <% if ReleaseURL %>
@@ -576,7 +576,8 @@ Resources:
             LogGroup: !If [Monitor, !Sub "/etcd-appliance/${StackVersion}", ""]
             SignalStack: !If [Wait, !Ref "AWS::StackName", ""]
             # The default adds no line, because other user data replaces every instance.
-            Recovery: !If [Recover, "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n      ", ""]
+            # The wait follows a proof that is final, so it only has to outlast stale facts.
+            Recovery: !If [Recover, "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n      ETCD_APPLIANCE_RECOVER_AFTER=15s\n      ", ""]
             MoreSettings: !Join ["\n      ", !Split [";", !Ref Settings]]
             PeerSecurityGroup: !If [SpansRegions, !GetAtt SecurityGroup.GroupId, ""]
             Archive: !If [MakeBucket, !Sub "s3://${Bucket}/${StackVersion}", !If [HasArchive, !Sub "s3://${ArchiveBucket}/${StackVersion}", ""]]

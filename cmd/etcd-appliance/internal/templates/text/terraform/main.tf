@@ -36,7 +36,7 @@ locals {
   peer_security_group = local.spans_regions ? aws_security_group.cluster.id : ""
 
   # The default adds no line, because other user data replaces every instance.
-  recovery = var.on_quorum_loss == "recover" ? "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n" : ""
+  recovery = var.on_quorum_loss == "recover" ? "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\nETCD_APPLIANCE_RECOVER_AFTER=15s\n" : ""
 }
 
 # Terraform refuses to destroy the zone, the archive and the key. The claim in the

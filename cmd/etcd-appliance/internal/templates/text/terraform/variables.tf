@@ -125,7 +125,7 @@ variable "on_quorum_loss" {
   type        = string
   default     = "wait"
   nullable    = false
-  description = "If a majority of the instances is terminated, wait for an operator, or recover from a survivor after five minutes, which can lose the last writes"
+  description = "If a majority of the instances is terminated, or fails its status checks for five minutes, wait for an operator, or recover, which can lose the last writes"
   validation {
     condition     = contains(["wait", "recover"], var.on_quorum_loss)
     error_message = "Use wait or recover."
