@@ -22,7 +22,7 @@ OPTIMIZED          := -trimpath -buildvcs=false $(GOFLAGS)
 # linker keeps 7 MB of unused calls.
 SDK                := github.com/aws/aws-sdk-go-v2/service/...
 export GOFLAGS     := $(OPTIMIZED) -gcflags=all=-dwarf=false "-gcflags=$(SDK)=-l -dwarf=false"
-bench bench-size: GOFLAGS := $(OPTIMIZED)
+bench bench-table bench-size: GOFLAGS := $(OPTIMIZED)
 # The directory of the etcd servers for the tests, the demo and the benchmark.
 export ETCD_DIR    := $(CURDIR)/.cache/etcd
 export STATICCHECK_CACHE   := $(CURDIR)/.cache/staticcheck
@@ -69,13 +69,13 @@ PREVIOUS := $(lastword $(RELEASED))
 # The release before them. No test runs its daemon, so only its API is listed.
 FIRST    := ea2c78c
 
-# Simulated clusters that `make sim` and `make soak` run.
+# Simulated clusters that `make sim`, `make soak` and `make new-seeds` run.
 N ?= 1000
 
 START := $(shell date +%s)
 say    = @printf '\n== %s (at %d s)\n' '$(1)' $$(( $$(date +%s) - $(START) ))
 
-EVERYDAY := build test check demo sim
+EVERYDAY := build test check demo sim ci verify
 DESCRIBE := awk -F ':.*\#\# ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
 
 .PHONY: help
@@ -253,11 +253,19 @@ machines: $(IAM) .cache/machines/base .cache/released/$(PREVIOUS)/etcd-appliance
 	$(if $(ARCHIVE),,$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) MACOS=)
 	cp .cache/released/$(PREVIOUS)/etcd-appliance .cache/machines/previous
 
+# The tests that take the stack of create through its life.
+WALK := ^(TestManual|TestMistakes)$$
+
 # MACHINES=keep keeps the machines running until Ctrl-C, and TESTFLAGS='-run TestCluster/form' selects tests: docs/dev/testing.md.
-.PHONY: machine-test
-machine-test: machines ## slow: boot machines that install the release as on EC2, and test failures of machines
+.PHONY: machine-test walk machine-rest
+machine-test: ## slow: boot machines that install the release as on EC2, and run walk and machine-rest on them
+walk: ## slow: take the stack of create through its life, on booted machines
+machine-rest: ## slow: run the other tests on booted machines, such as failures of machines
+walk: SELECTED := -run '$(WALK)'
+machine-rest: SELECTED := -skip '$(WALK)'
+machine-test walk machine-rest: machines
 	$(call say,machines)
-	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 8 $(if $(filter keep,$(MACHINES)),-timeout 0) $(TESTFLAGS) ./sim/localcloud/machine
+	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 8 $(if $(filter keep,$(MACHINES)),-timeout 0) $(SELECTED) $(TESTFLAGS) ./sim/localcloud/machine
 
 # The modules of the Node example in docs/clients.md.
 CLIENTS := .cache/clients/node_modules/.package-lock.json
@@ -281,21 +289,25 @@ $(IAM): cmd/tools/iam/package-lock.json cmd/tools/iam/simulate.js
 tools: ## install the missing test tools on Debian (with root or sudo, and micromamba)
 	.ci/install
 
-# The slow suites. CONTRIBUTING.md says which of them a change needs. Each runs alone, as root after
-# make tools, in under an hour on two cores.
-FAULT_PARTS := 1 2 3 4
-SUITES      := test-go e2e client-test machine-test compat-all dist-test install-test sim-seeds \
-	$(FAULT_PARTS:%=sim-faults-%) planted-bugs bench-figures bench-clients
+# The parts of verify and release-check. Each also runs alone, as root after make tools, in under an
+# hour on two cores.
+FAULT_PARTS   := 1 2 3 4
+VERIFY        := new-seeds walk e2e
+RELEASE_CHECK := test-go client-test machine-rest compat-all dist-test install-test \
+	$(FAULT_PARTS:%=sim-faults-%) planted-bugs
 
-.PHONY: ci suites test-all
+.PHONY: ci verify release-check parts
 ci: ## install the test tools and run the gate that every change must pass (as root)
 	.ci/run
 
-suites: ## list the slow suites
-	@printf '%s\n' $(SUITES)
+verify: ## run new seeds, booted machines and real clusters, once for each feature or fix (as root)
+	.ci/parts $(VERIFY)
 
-test-all: ## run the gate, and then every slow suite: hours (as root)
-	for target in ci $(SUITES); do $(MAKE) $$target; done
+release-check: ## run all tests that ci and verify leave out, before a release: hours (as root)
+	.ci/parts $(RELEASE_CHECK)
+
+parts: ## list the parts of verify and release-check
+	@printf '%s\n' $(VERIFY) $(RELEASE_CHECK)
 
 .PHONY: test-programs
 test-programs: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL)
@@ -403,14 +415,17 @@ sim-faults-1: ## slow: play every scenario with a quarter of all single faults; 
 $(FAULT_PARTS:%=sim-faults-%): sim-faults-%: dev
 	$(DEV) sim scenarios --shard $*/$(words $(FAULT_PARTS))
 
-# A failure from one machine must be reproducible on another, also with one core or 32 bits.
-SAME_RUNS = sim --seeds 20 --from 91 | grep -o 'hash [0-9a-f]*'
-.PHONY: sim-seeds
-sim-seeds: dev ## slow: simulate seeds 1 to 1000, and compare some with their runs on one core and with 32 bits
-	$(DEV) sim --seeds 1000
+# From 1,000 seeds on, a campaign also fails if it misses a coverage goal. A failure from one machine
+# must be reproducible on another, also with one core or 32 bits.
+SAME_RUNS = sim --seeds 20 --from $$first | grep -o 'hash [0-9a-f]*'
+.PHONY: new-seeds
+new-seeds: dev ## slow: simulate N=1000 new seeds, and compare some with their runs on one core and with 32 bits
+	@mkdir -p .cache/test
+	$(DEV) sim soak --seeds $(N) | tee .cache/test/new-seeds.log
 	$(call say,seeds are the same runs on one core and with 32 bits)
 	GOARCH=386 go build $(TAGS) -ldflags '-s -w' -o .cache/test/dev-386 ./cmd/dev
-	set -x; usual=$$($(DEV) $(SAME_RUNS)); one=$$(GOMAXPROCS=1 $(DEV) $(SAME_RUNS)); small=$$(.cache/test/dev-386 $(SAME_RUNS)); \
+	set -x; first=$$(grep -m 1 -o '^starting at seed [0-9]*' .cache/test/new-seeds.log | tr -dc 0-9); \
+	usual=$$($(DEV) $(SAME_RUNS)); one=$$(GOMAXPROCS=1 $(DEV) $(SAME_RUNS)); small=$$(.cache/test/dev-386 $(SAME_RUNS)); \
 	[ "$$usual" = "$$one" ] && [ "$$usual" = "$$small" ]
 
 .PHONY: sim-deep
@@ -437,18 +452,20 @@ picture: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record
 screenshots: ## render docs/status.svg and docs/page.png (needs Chromium)
 	go test $(TAGS) -count=1 -v ./cmd/etcd-appliance/internal/status -run Screenshots -screenshots $(CURDIR)/docs
 
-# ARGS='--rounds 1 --only upgrade' prints a part of the table instead.
-.PHONY: bench
-bench: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## measure the daemon beside bare etcd, and write the table of docs/performance.md
+# ARGS='--rounds 1 --only upgrade' only prints that part of the table, and needs no root.
+.PHONY: bench bench-table bench-figures bench-clients
+bench: $(if $(ARGS),bench-table) ## run bench-table, bench-figures and bench-clients, on an idle machine (as root)
+	$(if $(ARGS),@:,.ci/parts bench-table bench-figures bench-clients)
+
+bench-table: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## measure the daemon beside bare etcd, and write the table of docs/performance.md
 	$(DEV) bench $(or $(ARGS),--rounds 3 --write docs/performance.md)
 
 # Tests of e2e and client-test, one at a time. Here they fail if they miss a documented duration.
-FIGURES := TestSecure_Running|TestLeadership_Moves|TestSlowDisk|TestDatabase_IsWritable|TestHung|TestMigrate_(In|Out)$$$$
-.PHONY: bench-figures bench-clients
-bench-figures: ## slow: check how long clients wait against docs/guarantees.md, on an idle machine (as root)
+FIGURES := TestSecure_Running|TestLeadership_Moves|TestSlowDisk|TestDatabase_IsWritable|TestHung|TestMigrate_(In|Out)\b
+bench-figures: ## check how long clients wait against docs/guarantees.md, on an idle machine (as root)
 	BENCH=1 $(MAKE) e2e TESTFLAGS="-v -parallel 1 -run '$(FIGURES)'"
 
-bench-clients: ## slow: measure the table of docs/integrations.md, on an idle machine (as root)
+bench-clients: ## measure the table of docs/integrations.md, on an idle machine (as root)
 	BENCH=1 $(MAKE) client-test
 
 # ARGS=Day runs one of them.

@@ -19,7 +19,7 @@ permissions:
 jobs:
   make:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90 # an hour for a suite, after the tools are installed and built
+    timeout-minutes: 90 # an hour for a part, after the tools are installed and built
     container:
       image: golang:1.26-bookworm
       # The tests create namespaces and loop devices, and orphan etcd processes that init must reap.

@@ -11,9 +11,3 @@ permissions:
 jobs:
   suites:
     uses: ./.github/workflows/suites.yml
-
-  # New seeds find bugs, but are no condition for a release.
-  soak:
-    uses: ./.github/workflows/make.yml
-    with:
-      arguments: soak N=2000

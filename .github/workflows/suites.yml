@@ -1,4 +1,5 @@
-# Runs the gate and every slow suite, each on its own machine. Nightly runs and releases call it.
+# Runs the gate and every part of make verify and make release-check, each on its own machine.
+# Nightly runs and releases call it.
 name: suites
 
 on:
@@ -18,7 +19,7 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        run: echo "targets=$(make suites | jq --raw-input --null-input --compact-output '["ci", inputs]')" >>"$GITHUB_OUTPUT"
+        run: echo "targets=$(make parts | jq --raw-input --null-input --compact-output '["ci", inputs]')" >>"$GITHUB_OUTPUT"
 
   run:
     needs: list
