@@ -387,7 +387,7 @@ CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
 # The generated clients of the SDK would take half of the time to compile.
 RACE := $(TAGS) -race -gcflags=all=-dwarf=false -gcflags='$(SDK)=-race=false -l -dwarf=false'
 # These repeat the goroutines of other tests with many inputs, and take as long as all the others.
-RACE_OMITS := TestSimulated_|TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData
+RACE_OMITS := TestSimulated_|TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData|TestLogSettings_DoNotHide
 .PHONY: race race-daemon
 race: race-daemon $(call server,$(DEMO_MINORS)) ## run the short tests of the concurrent packages under the race detector, and build a daemon with it
 	$(call say,race detector)

@@ -15,27 +15,38 @@ func TestClassify_CorruptData(t *testing.T) {
 	for _, minor := range minors(v35, v36, v37) {
 		t.Run(minor.String(), func(t *testing.T) {
 			t.Parallel()
-			servers(t, minor)
-			seed := newMember(t, func(o *Options) { o.SnapshotCount = 20 })
-			seed.start(startOf(minor, states.ClusterNew, seed, seed))
-			for range 60 { // so that snapshots are taken, and the database has pages to lose
-				seed.waitServing()
-			}
-			must(t, seed.Stop())
-			seed.ended(states.ExitStopped)
-
-			for name, damage := range damages {
+			seed := stoppedMember(t, minor)
+			for name := range damages {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()
-					m := newMember(t)
-					must(t, os.CopyFS(m.o.DataDir, os.DirFS(seed.o.DataDir)))
-					damage(t, filepath.Join(m.o.DataDir, "member"))
-					m.restart(minor)
-					m.ended(states.ExitCorrupt)
+					newMember(t).endsOnDamage(minor, seed, name)
 				})
 			}
 		})
 	}
+}
+
+// stoppedMember returns a member that has written a log and a database.
+func stoppedMember(t *testing.T, minor states.MinorVersion) *member {
+	t.Helper()
+	servers(t, minor)
+	m := newMember(t, func(o *Options) { o.SnapshotCount = 20 })
+	m.start(startOf(minor, states.ClusterNew, m, m))
+	for range 60 { // so that snapshots are taken, and the database has pages to lose
+		m.waitServing()
+	}
+	must(t, m.Stop())
+	m.ended(states.ExitStopped)
+	return m
+}
+
+// endsOnDamage restarts the member on a damaged copy of other data, and returns why it has ended.
+func (m *member) endsOnDamage(minor states.MinorVersion, other *member, damage string) string {
+	m.t.Helper()
+	must(m.t, os.CopyFS(m.o.DataDir, os.DirFS(other.o.DataDir)))
+	damages[damage](m.t, filepath.Join(m.o.DataDir, "member"))
+	m.restart(minor)
+	return m.ended(states.ExitCorrupt).Detail
 }
 
 var damages = map[string]func(t *testing.T, dir string){

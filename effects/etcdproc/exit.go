@@ -1,6 +1,7 @@
 package etcdproc
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -70,10 +71,34 @@ func (r logLine) fatal() bool {
 // textLine is the format of log lines up to 3.3: "2016-05-09 11:15:23.143 C | etcdmain: ...".
 var textLine = regexp.MustCompile(`^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+ ([A-Z]) \| (.*)$`)
 
+// consoleLine is the format of --log-format=console: time, level, perhaps the logger, caller, message
+// and perhaps the fields, with tabs between them (go.uber.org/zap/zapcore consoleEncoder).
+var consoleLine = oneOf(`^\d{4}-\d\d-\d\dT\S+\t([a-z]+)\t(?:(\S+)\t)??(\S+\.go:\d+)\t(.*?)(?:\t(\{.*\}))?$`)
+
+// asJSON converts a line of the console format, and returns any other as it is.
+func asJSON(line []byte) []byte {
+	if !bytes.ContainsRune(line, '\t') { // JSON escapes tabs
+		return line
+	}
+	m := consoleLine().FindSubmatch(line)
+	if m == nil {
+		return line
+	}
+	fields := map[string]any{}
+	_ = json.Unmarshal(m[5], &fields) // there may be none
+	for i, name := range []string{"level", "logger", "caller", "msg"} {
+		if value := m[1+i]; len(value) > 0 {
+			fields[name] = string(value)
+		}
+	}
+	text, _ := json.Marshal(fields) // all of it is text, or comes from JSON
+	return text
+}
+
 // parseLine parses a line of the log. It returns false if the line has no known format.
 func parseLine(line string) (logLine, bool) {
 	var r logLine
-	if json.Unmarshal([]byte(line), &r) == nil || r.Msg != "" {
+	if json.Unmarshal(asJSON([]byte(line)), &r) == nil || r.Msg != "" {
 		return r, true
 	}
 	m := textLine.FindStringSubmatch(line)
@@ -135,7 +160,8 @@ var (
 	refused = oneOf(
 		flagError,
 		`failed to verify flags`,
-		`failed to start: `, // --initial-cluster does not include this member
+		`error verifying flags`, // in the text format
+		`failed to start: `,     // --initial-cluster does not include this member
 		`is shadowed by corresponding command-line flag`,
 		`--initial-cluster has .* but missing from --initial-advertise-peer-urls`,
 		`initial cluster .* has duplicate url`,

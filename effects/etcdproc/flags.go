@@ -118,7 +118,7 @@ func arguments(o *Options, start states.StartEtcd) []string {
 	}
 	for _, setting := range o.operator() {
 		if isArgument(setting) {
-			args = append(args, setting)
+			args = append(args, audible(setting))
 		}
 	}
 	return args

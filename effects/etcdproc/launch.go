@@ -77,12 +77,12 @@ func environment(environ, args, settings []string) []string {
 	var kept []string
 	for _, entry := range environ {
 		if name, _, _ := strings.Cut(entry, "="); !drop[name] && !strings.HasPrefix(name, "ETCD_") {
-			kept = append(kept, entry)
+			kept = append(kept, audible(entry))
 		}
 	}
 	for _, entry := range settings {
 		if name, _, _ := strings.Cut(entry, "="); !isArgument(entry) && !drop[name] {
-			kept = append(kept, entry)
+			kept = append(kept, audible(entry))
 		}
 	}
 	return kept

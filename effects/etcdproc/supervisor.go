@@ -138,6 +138,7 @@ func New(o Options) (*Supervisor, error) {
 	}
 	s := &Supervisor{o: o, tail: newTail(filepath.Join(o.StateDir, "etcd.log"), o.Log), closed: make(chan struct{})}
 	s.proc.Running = states.No
+	s.tail.least = o.leastCopied()
 	s.tail.removed = func() { go s.expectEnd() }
 	s.tail.rejected = func(from, why string) {
 		s.mu.Lock()

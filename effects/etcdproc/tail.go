@@ -20,9 +20,10 @@ const (
 
 // tail copies the lines of etcd's log file to the log of the daemon.
 type tail struct {
-	path string
-	max  int64
-	log  zerolog.Logger
+	path  string
+	max   int64
+	log   zerolog.Logger
+	least int // lines whose level has a lower rank are not copied
 
 	removed  func()                 // called when etcd says that its member was removed
 	rejected func(from, why string) // called when it rejects a client
@@ -163,7 +164,7 @@ func (l *lines) logLine(line []byte) {
 		l.removed()
 	}
 	var fields map[string]any
-	if json.Unmarshal(line, &fields) != nil {
+	if json.Unmarshal(asJSON(line), &fields) != nil {
 		if level := levelOfText(line); l.repeats.passes(level, string(line)) {
 			l.log.WithLevel(level).Msg(string(line))
 		}
@@ -174,7 +175,7 @@ func (l *lines) logLine(line []byte) {
 	if from, why := rejectionIn(msg, fields); why != "" && l.rejected != nil {
 		l.rejected(from, why)
 	}
-	if !l.repeats.passes(levelOf(level), msg) {
+	if r := rank(level); 0 <= r && r < l.least || !l.repeats.passes(levelOf(level), msg) {
 		return
 	}
 	for _, known := range []string{"level", "msg", "ts", "stacktrace"} {
