@@ -177,6 +177,7 @@ func describeNeeds(n Needs) string {
 	add("peers", n.Peers)
 	add("cluster", n.Cluster)
 	add("holders", n.Holders)
+	add("mark", n.Mark)
 	if n.Wide {
 		parts = append(parts, "wide")
 	}

@@ -72,6 +72,7 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"record":       (*goldenCase).record,       // record releaseetcd A 60: 10.0.0.1, 10.0.0.2 (the set exists) | record releaseetcd A (it does not) | record releaseetcd A alias
 	"verified":     (*goldenCase).verified,     // verified never | 7h ago running | 7h ago damaged: DAMAGE | 7h ago failed 5m: ERROR
 	"archive":      (*goldenCase).archive,      // archive none | stopped | finished | running for 2m complete 90s at 5000 old 4000 compacted 3000: ERROR | restoring: 42% | unrestored: ERROR | staged: TOKEN | unstaged: ERROR
+	"mark":         (*goldenCase).mark,         // mark 6m ago (of cluster 7) | 6m ago of cluster 9 | none (each was read now) | fails ERROR (the last result stays) | unread
 	"refused":      (*goldenCase).refused,      // refused WHY (the settings of the operator, by etcd)
 	"listens":      (*goldenCase).listens,      // listens http://127.0.0.1:12379 (the running server, for clients)
 	"flags":        (*goldenCase).flags,        // flags debug enable-v2 (those that an operator has set for etcd)
@@ -244,6 +245,9 @@ func (d *goldenCase) fresh(string) error {
 	o := &d.o
 	o.Cluster.Upgrade.Known = Is(o.Cluster.Known == Yes)
 	o.Group.At, o.Polled, o.Cluster.At, o.Cluster.Asked, o.DNS.At, o.Claim.At = o.Now, o.Now, o.Now, o.Now, o.Now, o.Now
+	if !o.Mark.ReadAt.IsZero() && o.Mark.Error == "" {
+		o.Mark.ReadAt = o.Now
+	}
 	return nil
 }
 
@@ -364,6 +368,28 @@ func (d *goldenCase) compared(rest string) error {
 			data.Compacted, _ = strconv.ParseInt(words[3], 10, 64)
 		}
 		d.o.Upkeep.Compared.Members = append(d.o.Upkeep.Compared.Members, data)
+	}
+	return nil
+}
+
+func (d *goldenCase) mark(rest string) error {
+	switch first, text, _ := strings.Cut(rest, " "); first {
+	case "unread":
+		d.o.Mark = Mark{}
+	case "none":
+		d.o.Mark = Mark{ReadAt: d.o.Now}
+	case "fails":
+		d.o.Mark.Error = text
+	default:
+		if text == "ago" {
+			text = "ago of cluster 7"
+		}
+		age, errAge := time.ParseDuration(first)
+		cluster, errCluster := strconv.ParseUint(strings.TrimPrefix(text, "ago of cluster "), 16, 64)
+		if errAge != nil || errCluster != nil {
+			return fmt.Errorf("want: mark 6m ago of cluster 7")
+		}
+		d.o.Mark = Mark{ReadAt: d.o.Now, Cluster: cluster, Time: d.o.Now.Add(-age)}
 	}
 	return nil
 }

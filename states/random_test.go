@@ -118,7 +118,23 @@ func (r *generator) observation(now time.Time) Observation {
 		o.Service = Service{At: now, Stuck: r.ago(now), Leaderless: r.yes(), Others: []Probe{{addressOf("i-b"), r.fact()}}}
 		o.Shedding = r.n(4) == 3
 	}
+	if o.Archive.Configured {
+		later := generator{data: r.data[len(r.data)/2:], healthy: r.healthy} // leaves the bytes to the rare cases
+		o.Mark = later.mark(now)
+	}
 	return o
+}
+
+// mark can be ahead of its read, because the writer has another clock.
+func (r *generator) mark(now time.Time) (m Mark) {
+	if r.usually() {
+		m.ReadAt, m.Cluster = r.ago(now), pick[uint64](r, 7, 7, 8, 0)
+	}
+	if m.Cluster != 0 {
+		m.Time = m.ReadAt.Add(-pick(r, -time.Second, 30*time.Second, 2*time.Minute, 6*time.Minute, 20*time.Minute, 23*time.Hour))
+	}
+	m.Error = pick(r, "", "", "", "access denied")
+	return m
 }
 
 // encrypt has members with different uses of TLS.

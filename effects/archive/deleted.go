@@ -10,7 +10,7 @@ import (
 )
 
 // lookInterval is how often a writer looks whether the archive still has the present state. A cluster
-// that rests for a day makes no other request.
+// that rests for a day makes no other read.
 const lookInterval = 3 * time.Minute
 
 // deletion is what somebody has deleted from the store.

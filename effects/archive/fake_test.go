@@ -93,7 +93,7 @@ func (m *memory) Folders(context.Context) (list []string, _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, name := range m.names() {
-		if parts := strings.Split(name, "/"); len(parts) > 2 {
+		if parts := strings.Split(name, "/"); len(parts) > 2 && parts[0]+"/" != hourlyDir {
 			list = append(list, parts[1])
 		}
 	}

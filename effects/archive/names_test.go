@@ -12,6 +12,7 @@ func TestIsObject_OnlyWhatTheArchiveWrites(t *testing.T) {
 		snapshotName(keptDir, folder, 1, time.Unix(1, 0)):   true,
 		snapshotName(hourlyDir, folder, 1, time.Unix(1, 0)): true,
 		eventsName(folder, 1):                               true,
+		Current{1, time.Unix(1, 0)}.name():                  true,
 		CopyName("a", true):                                 true,
 		CopyName("a", false):                                true,
 		"verified/" + folder + "/1.json":                    true,

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -104,6 +105,17 @@ func TestBucket_OnRealServer(t *testing.T) {
 		}
 		if folders, err := of.Folders(t.Context()); err != nil || fmt.Sprint(folders) != "[c1]" {
 			t.Errorf("%s: %q, %v", prefix, folders, err)
+		}
+	}
+	for _, name := range []string{"20261217T103100Z-00000000000000c2", "20261217T103200Z-00000000000000c1"} {
+		if err := b.Create(t.Context(), "hourly/0-current/"+name, strings.NewReader("")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	newest := archive.Current{Cluster: 0xc1, Time: time.Date(2026, 12, 17, 10, 32, 0, 0, time.UTC)}
+	for age, want := range map[time.Duration]archive.Current{time.Minute: newest, 20 * time.Hour: newest, 25 * time.Hour: {}} {
+		if got, err := archive.NewestMark(t.Context(), b, newest.Time.Add(age)); got != want || err != nil {
+			t.Errorf("the newest mark after %s is %+v: %v", age, got, err)
 		}
 	}
 	if folders, err := b.Folders(t.Context()); err != nil || fmt.Sprint(folders) != "[c1 c2]" {
