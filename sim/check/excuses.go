@@ -57,7 +57,6 @@ var (
 	removedJustNow         = newExcuse("C11", "the healthy member was removed less than 30 s before the daemon completed its launch")
 	noTimeToArchive        = newException("S12, C11", "the daemon was asked to stop, or has tried to archive for five minutes", "None, if S3 is available")
 	nothingToArchive       = newException("C11", "a fault has made the data unreadable", "A corrupt member cannot archive")
-	noTimeForDNS           = newExcuse("C14", "the daemon was asked to stop, or the instance has a spot interruption notice")
 	withdrawalHindered     = newExcuse("C14", "the address was published until less than 30 s ago, a minute after the wait would have ended, and AWS has failed meanwhile, or no healthy voter stays")
 	publishedAgain         = newExcuse("C14", "the member has waited in full, but a daemon with a stale view of the group has published its address again")
 	migrationCanceled      = newExcuse("C14", "only external members stay, so no address can replace those in DNS")

@@ -89,11 +89,14 @@ func outlastsDNS(c *Command) error {
 	if !w.published && (w.withdrawn == 0 || now-w.withdrawn >= lifetime) {
 		return nil
 	}
-	_, interrupted := d.world.Cloud.IMDS(n.ID).SpotAction()
+	// The hook is what gives a member the time. SIGTERM is how its daemon learns that the instance
+	// shuts down all the same, and a restart of the service looks no different. G2 judges the clients.
+	if _, interrupted := d.world.Cloud.IMDS(n.ID).SpotAction(); interrupted || d.process.Stopping {
+		return nil
+	}
 	patience := lifetime + time.Minute
 	wasPublished := w.published || now-w.withdrawn < 30*time.Second // the longest pause after a request that has failed
 	switch {
-	case d.excuses(noTimeForDNS, d.process.Stopping || interrupted):
 	case d.excuses(clusterEndsWithGroup, d.endsWithGroup()):
 	case d.excuses(withdrawalHindered, wasPublished && now-w.needed >= patience && now-w.hindered < patience):
 	case d.excuses(publishedAgain, w.returned && now-w.needed >= lifetime):

@@ -58,7 +58,7 @@ var checks = []Check{
 	{ID: "C11", Before: completesHookInTime, Says: "a launch is completed by a started voter or while a migration has no room for one, and abandoned by an instance that is none or has lost its data, or for one that is terminated; a termination is completed after the server has stopped, and in a group that is scaled to zero after its data is archived"},
 	{ID: "C12", Before: revokesNoMember, Says: "no rule of a security group is revoked that permits a member whose instance runs"},
 	{ID: "C13", Before: replacesOnlyLost, Says: "a daemon replaces a cluster of which members are left only if they cannot be a quorum, because so many others are terminated, and only after it has staged the new data"},
-	{ID: "C14", Before: outlastsDNS, Says: "a voter that is terminated through the terminating hook neither removes itself nor stops its server until DNS has not named it for the propagation delay plus the TTL"},
+	{ID: "C14", Before: outlastsDNS, Says: "a voter that is terminated through the terminating hook neither removes itself nor stops its server until DNS has not named it for the propagation delay plus the TTL, unless SIGTERM or a spot interruption notice ends its time"},
 	{ID: "L1", Quiet: converges, End: staysWhole, Says: "the cluster is whole 30 minutes after the last fault and the snapshot transfers under way then, and stays so without a single change"},
 	{ID: "L2", Quiet: freesLocks, Says: "a lock is free one minute after its holder is done or has failed, and three minutes after the holder's instance was terminated"},
 	{ID: "L3", Quiet: removesTerminated, Says: "a terminated instance is neither in the member list nor in DNS after five minutes with a quorum and without an upgrade"},
