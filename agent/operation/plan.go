@@ -23,7 +23,8 @@ type Plan struct {
 	NeedsPerson bool
 	Text        string // all of it, for the operator
 
-	first int64 // the revision at which the staged data starts; 0 if that does not matter
+	first    int64    // the revision at which the staged data starts; 0 if that does not matter
+	archived []uint64 // the clusters that it replaces if only the archive knows of them
 }
 
 // Outcome is what a command has observed at its end.

@@ -59,9 +59,25 @@ func (r *restoration) stage(ctx context.Context, p *Plan) error {
 		sum := sha256.Sum256([]byte(p.Token))
 		p.From = states.Restore{Cluster: binary.BigEndian.Uint64(sum[:]), Kept: true}
 	}
+	r.findReplaced(ctx, p)
 	r.write(p, s)
 	p.From.Review = !r.yes
 	return nil
+}
+
+// findReplaced asks the archive which cluster is lost, if neither a claim nor a member tells. The
+// operator must know that it has data there, and its members must stop if they return.
+func (r *restoration) findReplaced(ctx context.Context, p *Plan) {
+	if r.old != 0 || r.Archive == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
+	defer cancel()
+	clusters, bare, err := archive.AllClusters(ctx, r.Archive)
+	if err != nil {
+		p.Missing = append(p.Missing, "the archive cannot be read, and may have later changes: "+err.Error())
+	}
+	p.archived = slices.Concat(clusters[max(0, len(clusters)-1):], bare)
 }
 
 // place stages a source, with a revision that no client has seen.

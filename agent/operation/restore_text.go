@@ -15,6 +15,9 @@ func (r *restoration) write(p *Plan, s *source) {
 	} else {
 		fmt.Fprintf(&text, "Replaces  cluster %016x on %s\n", r.old, strings.Join(idsOf(r.members), ", "))
 	}
+	for _, cluster := range p.archived {
+		fmt.Fprintf(&text, "Replaces  cluster %016x, whose data is in the archive\n", cluster)
+	}
 	fmt.Fprintf(&text, "Restore   revision %d of %s\n", p.Revision, s.name)
 	if wanted := r.daemon.Wanted; wanted.Known() && wanted.Less(r.minor) {
 		fmt.Fprintf(&text, "Upgrades  etcd from %s to %s, which this data needs\n", wanted, r.minor)

@@ -77,7 +77,8 @@ func unchanged(err error) error {
 // data must not serve it.
 func (s *session) apply(ctx context.Context, p *Plan) error {
 	return s.changeClaim(ctx, func(old *states.ClaimRecord) states.ClaimRecord {
-		return old.RestoredOn(p.On, p.Token, p.From, s.claimed(), cmp.Or(p.Replaces, p.From.Cluster))
+		replaced := append([]uint64{s.claimed(), cmp.Or(p.Replaces, p.From.Cluster)}, p.archived...)
+		return old.RestoredOn(p.On, p.Token, p.From, replaced...)
 	})
 }
 

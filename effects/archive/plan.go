@@ -100,15 +100,41 @@ func sortHistories(list []*History) {
 
 // Clusters returns the IDs of the archived clusters, in the order in which their archives begin.
 func Clusters(ctx context.Context, store Store) (list []uint64, err error) {
-	histories, err := withSnapshots(ctx, store, "")
+	list, _, err = AllClusters(ctx, store)
+	return list, err
+}
+
+// AllClusters is [Clusters], and also returns the clusters that have left changes, but no snapshot.
+func AllClusters(ctx context.Context, store Store) (list, bare []uint64, err error) {
+	histories, folders, err := survey(ctx, store, "")
+	if err != nil {
+		return nil, nil, err
+	}
 	for _, h := range histories {
-		id, err := strconv.ParseUint(clusterOf(h.Folder), 16, 64)
+		id, err := parseCluster(h.Folder)
 		if err != nil {
-			return nil, fmt.Errorf("the folder %s is not that of a cluster: %w", h.Folder, err)
+			return nil, nil, err
 		}
 		list = append(list, id)
 	}
-	return list, err
+	for _, folder := range folders {
+		id, err := parseCluster(folder)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !slices.Contains(list, id) && !slices.Contains(bare, id) {
+			bare = append(bare, id)
+		}
+	}
+	return list, bare, nil
+}
+
+func parseCluster(folder string) (uint64, error) {
+	id, err := strconv.ParseUint(clusterOf(folder), 16, 64)
+	if err != nil {
+		return 0, fmt.Errorf("the folder %s is not that of a cluster: %w", folder, err)
+	}
+	return id, nil
 }
 
 // NewestCluster returns the cluster whose data is restored by default; 0 if there is none. It
