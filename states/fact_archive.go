@@ -73,6 +73,8 @@ type Earlier struct {
 	Error  string // why it is not known
 	Own    uint64 // the newest cluster in the archive of this group; 0 if there is none
 	Source uint64 // the newest cluster in [Config.RestoreFrom]
+	// HasRemains says that the archive of this group has changes of a cluster without a snapshot.
+	HasRemains bool
 }
 
 // ArchiveMatch is the result of this daemon's last comparison of the voters' data with the archive.

@@ -230,7 +230,7 @@ func (d *goldenCase) restoreFrom(rest string) error {
 
 func (d *goldenCase) earlier(rest string) error {
 	ids, problem, failed := strings.Cut(rest, ": ")
-	d.o.Earlier = Earlier{Known: !failed, Error: problem}
+	d.o.Earlier = Earlier{Known: !failed, Error: problem, HasRemains: strings.HasSuffix(ids, " remains")}
 	_, err := fmt.Sscanf(ids, "%x %x", &d.o.Earlier.Own, &d.o.Earlier.Source)
 	return err
 }

@@ -32,7 +32,7 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"restart":      (*goldenCase).restart,      // restart: the daemon restarts, and knows only its disk and its process
 	"total-loss":   (*goldenCase).totalLoss,    // total-loss new | halt | restore
 	"restore-from": (*goldenCase).restoreFrom,  // restore-from s3://bucket/folder | restore-from none
-	"earlier":      (*goldenCase).earlier,      // earlier 7 0 (the newest cluster in the own archive, and in the source) | earlier 0 0: ERROR
+	"earlier":      (*goldenCase).earlier,      // earlier 7 0 (the newest cluster in the own archive, and in the source) | earlier 0 0 remains | earlier 0 0: ERROR
 	"existing":     (*goldenCase).existing,     // existing h-h (--join; a host, and no instance)
 	"unpublish":    (*goldenCase).unpublish,    // unpublish A
 	"tls":          (*goldenCase).tls,          // tls of clients | tls of clients and peers | tls key (authority key) | tls none

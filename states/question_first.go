@@ -2,7 +2,6 @@ package states
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -15,13 +14,16 @@ const archiveTimeout = 15 * time.Second
 // copiesArchive reports whether the first cluster of this group is to start with archived data.
 func (t *turn) copiesArchive() bool { return t.RestoreFrom != "" && t.RestoreFrom != RestoreNothing }
 
-// ignoresArchive reports whether the data in the group's own archive is not wanted. An operator who
-// deletes the claim and the A record says so, and leaves the SRV records. Without a zone, a deleted
-// claim leaves no trace.
+// ignoresArchive reports whether the data in the group's own archive is not wanted. Only a setting
+// says so: records are also deleted by mistake. A daemon with an archive always has a claim store.
 func (t *turn) ignoresArchive() bool {
-	servedHere := slices.ContainsFunc(t.DNS.Records, func(r Record) bool { return r.Type == "SRV" })
-	wantsEmpty := t.RestoreFrom == RestoreNothing || t.OnTotalLoss == NewOnTotalLoss
-	return servedHere || !t.DNS.Configured || wantsEmpty
+	return t.RestoreFrom == RestoreNothing || t.OnTotalLoss == NewOnTotalLoss
+}
+
+// hasUnclaimedArchive reports whether a first cluster would lack the data in its own archive.
+func (t *turn) hasUnclaimedArchive() bool {
+	e := &t.Earlier
+	return e.Own != 0 && e.Own != e.Source && !t.ignoresArchive()
 }
 
 // firstClusterBlocked returns why the archive permits no first claim; empty if it does.
@@ -33,9 +35,9 @@ func (t *turn) firstClusterBlocked() string {
 		return "cannot tell whether there is data to restore: " + e.Error
 	case !e.Known:
 		return "checking whether the archive has data to restore"
-	case e.Own != 0 && e.Own != e.Source && !t.ignoresArchive():
-		return fmt.Sprintf("the archive has the data of cluster %016x, which this hosted zone does not know: set --restore-from "+
-			"(RestoreFrom of the stack) to the location of this group's archive, or to none for an empty cluster", e.Own)
+	case t.hasUnclaimedArchive():
+		return fmt.Sprintf("the archive has the data of cluster %016x, which has no claim: run etcd-appliance restore --cluster, "+
+			"or set --restore-from (RestoreFrom of the stack) to none for an empty cluster", e.Own)
 	case t.copiesArchive() && e.Source == 0:
 		return "there is no snapshot in " + t.RestoreFrom + ": correct --restore-from (RestoreFrom of the stack)"
 	}

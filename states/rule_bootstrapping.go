@@ -138,9 +138,12 @@ func (t *turn) claimToFollow() (*ClaimRecord, string, []Command) {
 		self, from := ClaimMember{t.Self.ID, t.Self.Address}, Restore{Cluster: t.Earlier.Source}
 		first := c.Record.RestoredOn(self, t.newToken(), from, t.Earlier.Own, from.Cluster)
 		return nil, "no cluster exists: restoring the data in " + t.RestoreFrom, []Command{CreateClaim{Record: first}}
-	default:
-		return nil, why, []Command{CreateClaim{Record: t.newClaim()}}
 	}
+	first := t.newClaim()
+	if t.Earlier.HasRemains && !t.ignoresArchive() { // they cannot be restored, so the leader reports them
+		first.Token += automatic
+	}
+	return nil, why, []Command{CreateClaim{Record: first}}
 }
 
 // newClaim returns a claim with the running instances of the group, and a token that no other bootstrap has. etcd

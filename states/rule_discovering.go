@@ -76,6 +76,8 @@ func (t *turn) discover() verdict {
 		v.report(JoinBlocked, why)
 	case (t.Claim.Exists == Yes || t.lacksClaim()) && t.Now.Sub(t.entered) > reportAfter: // a cluster should exist
 		v.advise(BootstrapBlocked, why, t.remedyOfMissingCluster())
+	case why == t.firstClusterBlocked() && t.hasUnclaimedArchive():
+		v.advise(BootstrapBlocked, why, Remedy{RestoreLatest, t.Self.ID})
 	case why == t.firstClusterBlocked() && t.isArchiveSettled():
 		v.report(BootstrapBlocked, why)
 	case t.hungPeer() != "": // without a leader, no daemon replaces it

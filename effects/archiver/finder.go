@@ -55,10 +55,11 @@ func (f *Finder) Inspect() states.Earlier {
 }
 
 func (f *Finder) find(ctx context.Context) (found states.Earlier, err error) {
-	clusters, err := archive.Clusters(ctx, f.ports.Store)
+	clusters, bare, err := archive.AllClusters(ctx, f.ports.Store)
 	if err != nil {
 		return found, fmt.Errorf("read the archive: %w", err)
 	}
+	found.HasRemains = len(bare) > 0
 	if len(clusters) > 0 {
 		found.Own = clusters[len(clusters)-1]
 	}

@@ -17,8 +17,11 @@ import (
 
 // readClaim is what people do to the claim in the hosted zone: they export it, put the export back, or delete it.
 func readClaim(words []string) (step, error) {
+	if slices.Equal(words, []string{"purge"}) {
+		return func(p *player) error { p.world.DeleteClaimAndAddresses(); return nil }, nil
+	}
 	if len(words) != 1 || !slices.Contains([]string{"export", "import", "delete"}, words[0]) {
-		return nil, fmt.Errorf("want: claim export, claim import, claim delete")
+		return nil, fmt.Errorf("want: claim export, claim import, claim delete, claim purge")
 	}
 	return func(p *player) error {
 		records := p.world.Cloud.Records(p.world.ZoneID)

@@ -106,7 +106,7 @@ func init() {
 		"migrate":  readMigrate,  // migrate commit | migrate finish | migrate leave: the commands of these names
 		"external": readExternal, // external hang | external resume: all machines of the existing cluster | external one hangs
 
-		"claim": readClaim, // claim export | claim import: the exported one is put back | claim delete
+		"claim": readClaim, // claim export | claim import: the exported one is put back | claim delete | claim purge: the A record too
 
 		// Daemons.
 		"stop-daemon":  toEach((*player).stopDaemon),                                  // stop-daemon a: SIGTERM, and systemd starts it again

@@ -63,6 +63,9 @@ func (w *World) startOver(restoreFrom string, types ...string) {
 // DeleteClaim deletes only the claim.
 func (w *World) DeleteClaim() { w.deleteRecords("TXT") }
 
+// DeleteClaimAndAddresses deletes the claim and the address record.
+func (w *World) DeleteClaimAndAddresses() { w.deleteRecords("A", "TXT") }
+
 // deleteRecords deletes the claim in S3, and some types of records.
 func (w *World) deleteRecords(types ...string) {
 	ctx := context.Background()
