@@ -50,6 +50,17 @@ func (b *bench) refuse(dir string) {
 	})
 }
 
+// loseNewest deletes the last object of a directory, and returns when the writer has had the time
+// to notice. No snapshot can repair it.
+func (b *bench) loseNewest(dir string) {
+	b.refuse(keptDir)
+	list, _ := b.store.List(b.Context(), dir, "", "")
+	b.store.mu.Lock()
+	delete(b.store.objects, list[len(list)-1].Name)
+	b.store.mu.Unlock()
+	time.Sleep(lookInterval + 10*time.Second)
+}
+
 func TestMarks_IdleClusterGetsOneEachMinute(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		_, stop := b.run(marking)
@@ -133,13 +144,10 @@ func TestMarks_NoneWhileArchiveLacksSomething(t *testing.T) {
 			b.write(20, 0)
 			b.etcd.stop(false)
 		},
-		"a deleted snapshot": func(b *bench) {
-			b.refuse(keptDir)
-			list, _ := b.store.List(b.Context(), keptDir, "", "")
-			b.store.mu.Lock()
-			delete(b.store.objects, list[0].Name)
-			b.store.mu.Unlock()
-			time.Sleep(lookInterval + 10*time.Second)
+		"a deleted snapshot": func(b *bench) { b.loseNewest(keptDir) },
+		"deleted events": func(b *bench) {
+			b.write(1, 10*time.Second)
+			b.loseNewest(eventsDir)
 		},
 		"the history of a cluster that has lost revisions": func(b *bench) {
 			b.refuse(keptDir)
@@ -168,6 +176,39 @@ func TestMarks_NoneWhileArchiveLacksSomething(t *testing.T) {
 			})
 		})
 	}
+}
+
+// unwatchable is a member that can refuse new watches.
+type unwatchable struct {
+	*fakeEtcd
+	is atomic.Bool
+}
+
+func (e *unwatchable) Watch(ctx context.Context, revision int64) (Watch, error) {
+	if e.is.Load() {
+		return nil, errDown
+	}
+	return e.fakeEtcd.Watch(ctx, revision)
+}
+
+func TestMarks_NoneUntilRestartedClusterIsCompared(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		member := &unwatchable{fakeEtcd: b.etcd}
+		_, stop := b.run(marking, func(c *Config) { c.Etcd = member })
+		defer stop()
+		b.write(3, 10*time.Second)
+		member.is.Store(true)
+		b.etcd.stop(true)
+		time.Sleep(time.Second)
+		replaced := time.Now()
+		b.etcd.mu.Lock()
+		b.etcd.history = b.etcd.history[:2]
+		b.etcd.mu.Unlock()
+		b.etcd.put("another history with the same revision", "k")
+		b.etcd.stop(false)
+		time.Sleep(5 * time.Minute)
+		b.unmarkedAfter(replaced)
+	})
 }
 
 func TestMarks_NoneBeforeFirstSnapshot(t *testing.T) {
