@@ -108,6 +108,29 @@ func (a *AutoScalingClient) SetInstanceHealth(ctx context.Context, in *autoscali
 	})
 }
 
+// SetInstanceProtection keeps instances from a scale-in and a refresh, but not from the replacement
+// of unhealthy ones or from a request to terminate them
+// (https://docs.aws.amazon.com/autoscaling/ec2/userguide/ec2-auto-scaling-instance-protection.html).
+func (a *AutoScalingClient) SetInstanceProtection(ctx context.Context, in *autoscaling.SetInstanceProtectionInput, _ ...func(*autoscaling.Options)) (*autoscaling.SetInstanceProtectionOutput, error) {
+	return serve(ctx, a.c, a.call("SetInstanceProtection"), in, func(r *request, in *autoscaling.SetInstanceProtectionInput) (*autoscaling.SetInstanceProtectionOutput, error) {
+		name := aws.ToString(in.AutoScalingGroupName)
+		for _, id := range in.InstanceIds {
+			switch i, g, err := r.member(id); {
+			case err != nil || g.Name != name:
+				return nil, Error("ValidationError", "The instance "+id+" is not part of Auto Scaling group "+name+".")
+			case i.Lifecycle != "InService" && i.Lifecycle != Standby:
+				return nil, Error("ValidationError", "The instance "+id+" is not in InService or EnteringStandby or Standby.")
+			}
+		}
+		r.touch()
+		for _, id := range in.InstanceIds {
+			r.find(id).Protected = aws.ToBool(in.ProtectedFromScaleIn)
+		}
+		r.scheduleGroup(name, r.opt.Now())
+		return &autoscaling.SetInstanceProtectionOutput{}, nil
+	})
+}
+
 // processes are what a group does by itself. The fake runs the first four, and
 // AZRebalance and InstanceRefresh on request.
 var processes = []string{"Launch", "Terminate", "HealthCheck", "ReplaceUnhealthy", "AddToLoadBalancer", "AlarmNotification", "AZRebalance", "InstanceRefresh", "ScheduledActions"}

@@ -65,7 +65,7 @@ func (r *request) describeGroup(g *Group, instances bool) types.AutoScalingGroup
 		DefaultCooldown:      aws.Int32(300),
 		MinSize:              aws.Int32(int32(g.Min)), MaxSize: aws.Int32(int32(g.Max)), DesiredCapacity: aws.Int32(int32(g.Desired)),
 		HealthCheckType: aws.String("EC2"), HealthCheckGracePeriod: aws.Int32(0),
-		LaunchTemplate: template(g.Template, g.TemplateVersion),
+		LaunchTemplate: template(g.Template, g.TemplateVersion), TerminationPolicies: g.Termination,
 	}
 	if g.deleting {
 		out.Status = aws.String("Delete in progress")
@@ -89,7 +89,7 @@ func (r *request) describeGroup(g *Group, instances bool) types.AutoScalingGroup
 		out.Instances = append(out.Instances, types.Instance{
 			InstanceId: aws.String(i.ID), AvailabilityZone: aws.String(i.Zone), InstanceType: aws.String("m5.large"),
 			LifecycleState: types.LifecycleState(i.Lifecycle), HealthStatus: aws.String(i.Health),
-			LaunchTemplate: template(g.Template, i.TemplateVersion), ProtectedFromScaleIn: aws.Bool(false),
+			LaunchTemplate: template(g.Template, i.TemplateVersion), ProtectedFromScaleIn: aws.Bool(i.Protected),
 		})
 	}
 	return out
@@ -129,7 +129,7 @@ func describeMembers(r *request, in *autoscaling.DescribeAutoScalingInstancesInp
 		}
 		details := types.AutoScalingInstanceDetails{
 			InstanceId: aws.String(i.ID), AutoScalingGroupName: aws.String(i.Group), AvailabilityZone: aws.String(i.Zone), InstanceType: aws.String("m5.large"),
-			LifecycleState: aws.String(i.Lifecycle), HealthStatus: aws.String(strings.ToUpper(i.Health)), ProtectedFromScaleIn: aws.Bool(false),
+			LifecycleState: aws.String(i.Lifecycle), HealthStatus: aws.String(strings.ToUpper(i.Health)), ProtectedFromScaleIn: aws.Bool(i.Protected),
 		}
 		if g := r.view.group(i.Group); g != nil {
 			details.LaunchTemplate = template(g.Template, i.TemplateVersion)

@@ -37,7 +37,7 @@ func (a *AutoScalingClient) CreateAutoScalingGroup(ctx context.Context, in *auto
 		if r.state.group(name) != nil {
 			return nil, &types.AlreadyExistsFault{Message: aws.String("AutoScalingGroup by this name already exists - A group with the name " + name + " already exists")}
 		}
-		g := Group{Name: name, Zones: in.AvailabilityZones, Tags: groupTags(in.Tags), CreatedAt: r.opt.Now()}
+		g := Group{Name: name, Zones: in.AvailabilityZones, Termination: in.TerminationPolicies, Tags: groupTags(in.Tags), CreatedAt: r.opt.Now()}
 		if len(g.Zones) == 0 {
 			g.Zones = r.opt.Zones // subnets are not modelled
 		}
@@ -114,6 +114,9 @@ func (a *AutoScalingClient) UpdateAutoScalingGroup(ctx context.Context, in *auto
 		}
 		if len(in.AvailabilityZones) > 0 {
 			g.Zones = in.AvailabilityZones
+		}
+		if len(in.TerminationPolicies) > 0 {
+			g.Termination = in.TerminationPolicies
 		}
 		g.useTemplate(in.LaunchTemplate)
 		if err := g.usePolicies(in.InstanceMaintenancePolicy, in.InstanceLifecyclePolicy); err != nil {

@@ -18,7 +18,7 @@ func (a *AutoScalingClient) StartInstanceRefresh(ctx context.Context, in *autosc
 		if g == nil {
 			return nil, groupNotFound()
 		}
-		if g.refreshing() != nil {
+		if g.refreshing() != nil || g.isCancelling() {
 			return nil, &types.InstanceRefreshInProgressFault{Message: aws.String("An Instance Refresh is already in progress and blocks the execution of this Instance Refresh.")}
 		}
 		refresh := Refresh{ID: r.refreshID(), Status: string(types.InstanceRefreshStatusInProgress), Bounds: Bounds{Min: 90}, TemplateVersion: g.TemplateVersion, StartedAt: r.opt.Now()}
@@ -73,7 +73,8 @@ func bounds(low, high *int32, maxOptional bool) (b Bounds, err error) {
 }
 
 // CancelInstanceRefresh ends the refresh of a group. Replacements that have begun
-// continue. The refresh is Cancelled at once, while AWS waits for them.
+// continue. It waits for their launches only on request, while AWS does by default: without the
+// wait, the group has a surplus immediately, which is the harder case for its members.
 func (a *AutoScalingClient) CancelInstanceRefresh(ctx context.Context, in *autoscaling.CancelInstanceRefreshInput, _ ...func(*autoscaling.Options)) (*autoscaling.CancelInstanceRefreshOutput, error) {
 	return serve(ctx, a.c, a.call("CancelInstanceRefresh"), in, func(r *request, in *autoscaling.CancelInstanceRefreshInput) (*autoscaling.CancelInstanceRefreshOutput, error) {
 		g := r.group(aws.ToString(in.AutoScalingGroupName))
@@ -85,7 +86,7 @@ func (a *AutoScalingClient) CancelInstanceRefresh(ctx context.Context, in *autos
 			return nil, &types.ActiveInstanceRefreshNotFoundFault{Message: aws.String("No in progress or pending Instance Refresh found for Auto Scaling group " + g.Name)}
 		}
 		id := refresh.ID
-		r.cancelRefresh(g)
+		r.cancelRefresh(g, aws.ToBool(in.WaitForTransitioningInstances))
 		return &autoscaling.CancelInstanceRefreshOutput{InstanceRefreshId: aws.String(id)}, nil
 	})
 }

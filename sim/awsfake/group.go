@@ -23,6 +23,7 @@ type Group struct {
 	TemplateVersion   string
 	CreatedAt         time.Time
 	Maintenance       Bounds    // of every replacement, if Max is set
+	Termination       []string  // policies; empty: Default
 	Retain            bool      // keep instances whose termination hook was abandoned
 	Refreshes         []Refresh // the newest first; never changed
 
@@ -85,6 +86,7 @@ func (c *Cloud) advanceGroups(at time.Time) {
 // scale in.
 func (c *Cloud) reconcile(g *Group, at time.Time) {
 	c.checkHealth(g, at)
+	c.followCancel(g, at)
 	stay, total := len(c.stay(g)), len(c.active(g))
 	_, high := g.room()
 	for missing := g.Desired - stay; missing > 0 && (total < high || total == stay) && !g.suspended("Launch"); missing-- {
@@ -94,8 +96,10 @@ func (c *Cloud) reconcile(g *Group, at time.Time) {
 		}
 		total++
 	}
-	for surplus := stay - g.Desired; surplus > 0 && !g.suspended("Terminate"); surplus-- {
-		c.leaveService(c.victim(g), at, "User initiated (scale in)")
+	for surplus := stay - g.Desired; surplus > 0 && !g.suspended("Terminate") && !g.isCancelling(); surplus-- {
+		if i := c.victim(g); i != nil {
+			c.leaveService(i, at, "User initiated (scale in)")
+		}
 	}
 	c.replaceOutgoing(g, at)
 	c.followRefresh(g, at)
@@ -153,13 +157,21 @@ func inService(i *Instance) bool {
 	return i.Lifecycle == "InService" || strings.HasPrefix(i.Lifecycle, "Pending")
 }
 
-// victim picks the instance that a scale-in takes: from the fullest zone, the
-// oldest (https://docs.aws.amazon.com/autoscaling/ec2/userguide/ec2-auto-scaling-termination-policies.html).
+// victim picks the instance that a scale-in takes; nil if all are protected. The balance of the
+// zones comes first: of the fullest zones that have an unprotected instance, it takes the oldest, or
+// with the policy NewestInstance the newest
+// (https://docs.aws.amazon.com/autoscaling/ec2/userguide/ec2-auto-scaling-termination-policies.html).
 func (c *Cloud) victim(g *Group) *Instance {
 	stay := c.stay(g)
 	inZone := map[string]int{}
 	for _, i := range stay {
 		inZone[i.Zone]++
+	}
+	if stay = slices.DeleteFunc(stay, func(i *Instance) bool { return i.Protected }); len(stay) == 0 {
+		return nil
+	}
+	if len(g.Termination) > 0 && g.Termination[0] == "NewestInstance" {
+		slices.Reverse(stay) // they are in the order of their launch, and MaxFunc takes the first
 	}
 	return slices.MaxFunc(stay, func(a, b *Instance) int { return inZone[a.Zone] - inZone[b.Zone] })
 }

@@ -37,6 +37,7 @@ type Instance struct {
 	Health          string // Healthy or Unhealthy, as the group knows
 	Template        string // launch template it was launched from, by name or ID
 	TemplateVersion string
+	Protected       bool // from scale-in
 
 	started bool      // OnRunning has been called last, not OnTerminate
 	stateAt time.Time // when State changes by itself
@@ -52,6 +53,7 @@ type Instance struct {
 
 	servesAt time.Time // since when it is in service
 	outgoing bool      // it will be replaced, and serves until then
+	inFlight bool      // a refresh that is being canceled waits for its launch
 
 	console string // what it has written to its serial console
 

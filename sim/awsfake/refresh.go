@@ -12,7 +12,7 @@ import (
 // (https://docs.aws.amazon.com/autoscaling/ec2/userguide/instance-refresh-overview.html).
 type Refresh struct {
 	ID              string
-	Status          string // InProgress, Successful or Cancelled
+	Status          string // InProgress, Successful, Cancelling or Cancelled
 	Bounds          Bounds
 	Warmup          time.Duration // from in service to the next replacement
 	TemplateVersion string        // of the replacements
@@ -72,15 +72,25 @@ func (c *Cloud) followRefresh(g *Group, at time.Time) {
 }
 
 // cancelRefresh leaves the instances alone that are not yet being replaced.
-func (c *Cloud) cancelRefresh(g *Group) {
+func (c *Cloud) cancelRefresh(g *Group, waits bool) {
 	c.touch()
 	for _, i := range c.active(g) {
-		i.outgoing = false
+		i.outgoing, i.inFlight = false, waits
 	}
-	c.changeRefresh(g, func(r *Refresh) {
-		r.Status, r.EndedAt = string(types.InstanceRefreshStatusCancelled), c.opt.Now()
-	})
+	c.changeRefresh(g, func(r *Refresh) { r.Status = string(types.InstanceRefreshStatusCancelling) })
+	c.followCancel(g, c.opt.Now())
 	c.scheduleGroup(g.Name, c.opt.Now())
+}
+
+func (g *Group) isCancelling() bool {
+	return len(g.Refreshes) > 0 && g.Refreshes[0].Status == string(types.InstanceRefreshStatusCancelling)
+}
+
+// followCancel ends a canceled refresh once the launches have ended for which it waits.
+func (c *Cloud) followCancel(g *Group, at time.Time) {
+	if g.isCancelling() && !slices.ContainsFunc(c.active(g), func(i *Instance) bool { return i.inFlight && i.Lifecycle != "InService" }) {
+		c.changeRefresh(g, func(r *Refresh) { r.Status, r.EndedAt = string(types.InstanceRefreshStatusCancelled), at })
+	}
 }
 
 // changeRefresh changes a copy: snapshots keep the one before.

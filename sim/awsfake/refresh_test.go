@@ -130,6 +130,77 @@ func TestInstanceRefreshCancelled(t *testing.T) {
 	expect(t, "which left", w.Instances()[0].PrivateIP+" "+w.lifecycle(), "10.0.0.12 InService InService InService")
 }
 
+// The new instance of a canceled refresh is a surplus.
+func TestInstanceRefreshCancelled_ScalesIn(t *testing.T) {
+	for name, test := range map[string]struct {
+		policy          string
+		protects, waits bool
+		want            string
+	}{
+		"an old one by default":       {"Default", false, false, "Cancelled InService InService Pending:Wait"},
+		"the new one by the policy":   {"NewestInstance", false, false, "Cancelled InService InService InService"},
+		"the new one by protection":   {"Default", true, false, "Cancelled InService InService InService"},
+		"none while the cancel waits": {"Default", false, true, "Cancelling InService InService InService Pending:Wait"},
+	} {
+		w := newWorld(t, 3, nil)
+		w.sleep(time.Minute)
+		client, group := w.AutoScaling("test"), aws.String("etcd")
+		hook(t, w, "join", awsfake.Launching, 600, "ABANDON")
+		_, err := client.UpdateAutoScalingGroup(ctx, &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: group, TerminationPolicies: []string{test.policy}})
+		must(t, err)
+		must(t, protect(w, test.protects))
+		must(t, refresh(w, preferences(100, 100)))
+		w.sleep(time.Minute)
+		expect(t, "a launching instance", code(protect(w, true)), "ValidationError")
+		_, err = client.CancelInstanceRefresh(ctx, &autoscaling.CancelInstanceRefreshInput{AutoScalingGroupName: group, WaitForTransitioningInstances: &test.waits})
+		must(t, err)
+		w.sleep(2 * time.Minute)
+		expect(t, name, strings.Fields(progress(t, w))[0]+" "+w.lifecycle(), test.want)
+		w.sleep(10 * time.Minute)
+		expect(t, name+", after the hook's timeout", strings.Fields(progress(t, w))[0], "Cancelled")
+	}
+}
+
+// protect sets the protection of all instances.
+func protect(w *world, on bool) error {
+	in := &autoscaling.SetInstanceProtectionInput{AutoScalingGroupName: aws.String("etcd"), ProtectedFromScaleIn: &on}
+	for _, i := range w.Instances() {
+		if i.Lifecycle != "" {
+			in.InstanceIds = append(in.InstanceIds, i.ID)
+		}
+	}
+	_, err := w.AutoScaling("test").SetInstanceProtection(ctx, in)
+	return err
+}
+
+func TestInstanceRefresh_WaitsForProtectedInstances(t *testing.T) {
+	w := newWorld(t, 3, nil)
+	w.sleep(time.Minute)
+	must(t, protect(w, true))
+	must(t, refresh(w, preferences(100, 100)))
+	w.sleep(30 * time.Minute)
+	expect(t, "protected", progress(t, w), "InProgress 0 % 3 left")
+	must(t, protect(w, false))
+	w.sleep(30 * time.Minute)
+	expect(t, "released", progress(t, w), "Successful 100 % 0 left")
+}
+
+// The balance of the zones comes before the policy.
+func TestScaleIn_TakesNewestOfFullestZone(t *testing.T) {
+	w := newWorld(t, 5, nil)
+	w.sleep(time.Minute)
+	all := w.Instances() // in the zones a, b, c, a, b
+	must(t, terminateMember(w, all[2].ID, false))
+	w.sleep(5 * time.Minute) // the newest is alone in c
+	_, err := w.AutoScaling("test").UpdateAutoScalingGroup(ctx, &autoscaling.UpdateAutoScalingGroupInput{
+		AutoScalingGroupName: aws.String("etcd"), TerminationPolicies: []string{"NewestInstance"}, MinSize: aws.Int32(0), DesiredCapacity: aws.Int32(4),
+	})
+	must(t, err)
+	w.sleep(5 * time.Minute)
+	i, _ := w.Instance(all[4].ID)
+	expect(t, "the newest in a and b", i.Lifecycle, "")
+}
+
 // The replacements get the new template version, and instances that have it are
 // skipped.
 func TestInstanceRefreshToVersion(t *testing.T) {

@@ -57,7 +57,8 @@ func (c *Cloud) stay(g *Group) []*Instance {
 }
 
 // replaceOutgoing terminates instances that are to be replaced, as far as enough
-// others are in service. Nothing is replaced while Launch is suspended.
+// others are in service. Nothing is replaced while Launch is suspended. A refresh waits for an
+// instance that is protected from scale-in (ScaleInProtectedInstances in API_RefreshPreferences).
 func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 	low, _ := g.room()
 	var warmup time.Duration
@@ -65,7 +66,7 @@ func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 		warmup = r.Warmup
 	}
 	for _, i := range c.active(g) {
-		if !i.outgoing || g.suspended("Terminate") || g.suspended("Launch") {
+		if !i.outgoing || i.Protected && i.Health == "Healthy" || g.suspended("Terminate") || g.suspended("Launch") {
 			continue
 		}
 		ready := 0
@@ -111,7 +112,7 @@ func (c *Cloud) makeRoom(g *Group, at time.Time) {
 // (https://docs.aws.amazon.com/autoscaling/ec2/userguide/understand-how-suspending-processes-affects-other-processes.html).
 func (c *Cloud) Rebalance(group string) bool {
 	g := c.state.group(group)
-	if g == nil || g.suspended("Launch") || g.suspended("AZRebalance") || len(c.stay(g)) == 0 {
+	if g == nil || g.suspended("Launch") || g.suspended("AZRebalance") || c.victim(g) == nil {
 		return false
 	}
 	c.touch()

@@ -110,12 +110,17 @@ func refuse(operations reflect.Type, service, action string, body []byte) error 
 
 func (m *keyManagement) createKey(region string, in *kmsRequest) (any, error) {
 	bits := map[string]int{"RSA_2048": 2048, "RSA_3072": 3072}[in.KeySpec]
-	if bits == 0 || in.KeyUsage != signVerify {
+	var private *rsa.PrivateKey
+	var err error
+	switch {
+	case in.KeySpec == "" && in.KeyUsage == "": // the default key, which can only be described here
+		in.KeySpec, in.KeyUsage = "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT"
+	case bits == 0 || in.KeyUsage != signVerify:
 		return nil, awsfake.Error("UnsupportedOperationException", "The local cloud only has RSA keys that sign.")
-	}
-	private, err := rsa.GenerateKey(rand.Reader, bits)
-	if err != nil {
-		return nil, err
+	default:
+		if private, err = rsa.GenerateKey(rand.Reader, bits); err != nil {
+			return nil, err
+		}
 	}
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // it never fails
@@ -125,7 +130,7 @@ func (m *keyManagement) createKey(region string, in *kmsRequest) (any, error) {
 		m.keys, m.aliases = map[string]*signingKey{}, map[string]string{}
 	}
 	m.keys[arn] = &signingKey{private: private, spec: in.KeySpec, policy: in.Policy}
-	return map[string]any{"KeyMetadata": map[string]any{"KeyId": name, "Arn": arn, "KeySpec": in.KeySpec, "KeyUsage": signVerify, "KeyState": "Enabled", "Enabled": true}}, nil
+	return map[string]any{"KeyMetadata": map[string]any{"KeyId": name, "Arn": arn, "KeySpec": in.KeySpec, "KeyUsage": in.KeyUsage, "KeyState": "Enabled", "Enabled": true}}, nil
 }
 
 func (m *keyManagement) createAlias(region string, in *kmsRequest) (any, error) {
@@ -192,7 +197,7 @@ func (m *keyManagement) describeKey(region string, in *kmsRequest) (any, error) 
 	if key.pendingDeletion {
 		state = "PendingDeletion"
 	}
-	return map[string]any{"KeyMetadata": map[string]any{"KeyId": path.Base(arn), "Arn": arn, "KeyState": state}}, nil
+	return map[string]any{"KeyMetadata": map[string]any{"KeyId": path.Base(arn), "Arn": arn, "KeySpec": key.spec, "KeyState": state}}, nil
 }
 
 func (m *keyManagement) keyPolicy(region string, in *kmsRequest) (any, error) {
@@ -232,6 +237,9 @@ func (m *keyManagement) usable(region, name string) (arn string, key *signingKey
 	arn, key, err = m.find(region, name)
 	if err == nil && key.disabled {
 		err = awsfake.Error("DisabledException", arn+" is disabled.")
+	}
+	if err == nil && key.private == nil {
+		err = awsfake.Error("InvalidKeyUsageException", arn+" is a symmetric key.")
 	}
 	return arn, key, err
 }

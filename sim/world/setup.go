@@ -53,6 +53,7 @@ func (w *World) Launch() {
 func (w *World) createGroup(in *autoscaling.CreateAutoScalingGroupInput) error {
 	launching, terminating := defaultstack.Launching(), defaultstack.Terminating()
 	if w.Plan.Stack {
+		in.TerminationPolicies = defaultstack.TerminationPolicies()
 		in.InstanceMaintenancePolicy = &astypes.InstanceMaintenancePolicy{
 			MinHealthyPercentage: aws.Int32(defaultstack.MinHealthyPercentage),
 			MaxHealthyPercentage: aws.Int32(int32(defaultstack.MaxHealthyPercentage(max(1, int(*in.DesiredCapacity))))),

@@ -73,6 +73,9 @@ func TestDefaultStack_EqualsTheTemplate(t *testing.T) {
 			if group.Maintenance != policy {
 				t.Errorf("the template has the maintenance policy %+v, defaultstack %+v", group.Maintenance, policy)
 			}
+			if want := defaultstack.TerminationPolicies(); !slices.Equal(group.Termination, want) {
+				t.Errorf("the template has the termination policies %q, defaultstack %q", group.Termination, want)
+			}
 			if !strings.HasPrefix(s.Outputs["Endpoint"], "https://") ||
 				!strings.HasPrefix(s.Outputs["Archive"], "s3://") {
 				t.Errorf("by default the template lacks TLS or the archive: %v", s.Outputs)

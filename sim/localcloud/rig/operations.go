@@ -33,6 +33,7 @@ func (r *Rig) Launch(ctx context.Context, n int) error {
 	in := &autoscaling.CreateAutoScalingGroupInput{
 		AutoScalingGroupName: &r.options.Group, MinSize: aws.Int32(0), MaxSize: aws.Int32(100), DesiredCapacity: aws.Int32(int32(n)),
 		LifecycleHookSpecificationList: r.hooks(), InstanceMaintenancePolicy: r.maintenancePolicy(n), Tags: r.settingTags(),
+		TerminationPolicies: r.terminationPolicies(),
 	}
 	if r.options.OtherRegion != "" {
 		in.Tags = append(in.Tags, stackTags...)

@@ -76,6 +76,7 @@ func (r *Rig) LaunchOtherRegion(ctx context.Context, n int) error {
 		AutoScalingGroupName: aws.String(r.groupIn(r.options.OtherRegion)), MinSize: aws.Int32(0), MaxSize: aws.Int32(100), DesiredCapacity: aws.Int32(int32(n)),
 		AvailabilityZones: []string{r.options.OtherRegion + "a"}, Tags: stackTags,
 		LifecycleHookSpecificationList: r.hooks(), InstanceMaintenancePolicy: r.maintenancePolicy(n),
+		TerminationPolicies: r.terminationPolicies(),
 	})
 	return err
 }

@@ -58,6 +58,14 @@ func (r *Rig) maintenancePolicy(n int) *types.InstanceMaintenancePolicy {
 	}
 }
 
+// terminationPolicies returns the template's for a group that launches before it terminates.
+func (r *Rig) terminationPolicies() []string {
+	if !r.options.MaintenancePolicy {
+		return nil
+	}
+	return defaultstack.TerminationPolicies()
+}
+
 // ZoneID returns the ID of the hosted zone.
 func (r *Rig) ZoneID() string { return r.zoneID }
 

@@ -253,9 +253,9 @@ func createGroup(s *Stack, id string) (attributes, error) {
 	in := &autoscaling.CreateAutoScalingGroupInput{
 		AutoScalingGroupName: p.text("AutoScalingGroupName"), LaunchTemplate: p.launchTemplate(),
 		MinSize: p.number("MinSize"), MaxSize: p.number("MaxSize"), DesiredCapacity: p.number("DesiredCapacity"),
-		InstanceMaintenancePolicy: p.maintenance(),
-		AvailabilityZones:         []string{s.aws.Region + "a", s.aws.Region + "b", s.aws.Region + "c"}, // subnets are not modelled
-		Tags:                      awsfake.StackTags(s.Name, id),
+		InstanceMaintenancePolicy: p.maintenance(), TerminationPolicies: p.texts("TerminationPolicies"),
+		AvailabilityZones: []string{s.aws.Region + "a", s.aws.Region + "b", s.aws.Region + "c"}, // subnets are not modelled
+		Tags:              awsfake.StackTags(s.Name, id),
 	}
 	for _, tag := range p.list("Tags") {
 		in.Tags = append(in.Tags, astypes.Tag{Key: tag.text("Key"), Value: tag.text("Value"), PropagateAtLaunch: aws.Bool(*tag.text("PropagateAtLaunch") == "true")})
@@ -283,8 +283,12 @@ func updateGroup(s *Stack, id string) error {
 		return err
 	}
 	client, name := autoscaling.NewFromConfig(s.aws), aws.String(s.resources[id]["Ref"])
+	policies := p.texts("TerminationPolicies")
+	if len(policies) == 0 {
+		policies = []string{"Default"}
+	}
 	if _, err := client.UpdateAutoScalingGroup(s.ctx, &autoscaling.UpdateAutoScalingGroupInput{
-		AutoScalingGroupName: name, LaunchTemplate: p.launchTemplate(), InstanceMaintenancePolicy: p.maintenance(),
+		AutoScalingGroupName: name, LaunchTemplate: p.launchTemplate(), InstanceMaintenancePolicy: p.maintenance(), TerminationPolicies: policies,
 		MinSize: p.number("MinSize"), MaxSize: p.number("MaxSize"), DesiredCapacity: p.number("DesiredCapacity"),
 	}); err != nil || s.resources[id]["version"] == *p.launchTemplate().Version {
 		return err

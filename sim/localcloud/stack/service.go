@@ -44,7 +44,8 @@ type deployment struct {
 	noEcho     []string   // the parameters whose values are masked
 	lastGood   *changeSet // what a rollback returns to
 	failure    error      // ends the wait for a resource of the running update
-	stop       func()     // cancels the running operation, and waits for it
+	cancel     Cancel
+	stop       func() // cancels the running operation, and waits for it
 }
 
 // PublishImage changes the AMI to which every SSM parameter resolves.

@@ -54,6 +54,23 @@ func (v *Service) CancelUpdateStack(_ context.Context, in *cfn.CancelUpdateStack
 	})
 }
 
+// Cancel is what CancelUpdateStack does to an instance refresh, which AWS does not document.
+type Cancel int
+
+// The rollback starts once the refresh has ended.
+const (
+	CancelImmediately Cancel = iota // the launching instance is a surplus from then on
+	CancelAfterLaunch               // the default of CancelInstanceRefresh
+	CancelNever                     // the refresh continues
+)
+
+// SetCancel chooses how a stack cancels a refresh.
+func (v *Service) SetCancel(stack string, how Cancel) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.find(stack).cancel = how
+}
+
 // FailRefresh fails the instance refresh for which a stack waits. Auto Scaling does that after it has
 // retried for an hour (https://docs.aws.amazon.com/autoscaling/ec2/userguide/instance-refresh-overview.html).
 func (v *Service) FailRefresh(stack string) {
@@ -136,19 +153,22 @@ func (v *Service) awaitGroup(d *deployment, name string) error {
 	client := autoscaling.NewFromConfig(s.aws)
 	return s.until(func() (bool, error) {
 		v.mu.Lock()
-		failure := d.failure
+		failure, how := d.failure, d.cancel
 		v.mu.Unlock()
-		if failure != nil {
-			_, _ = client.CancelInstanceRefresh(s.ctx, &autoscaling.CancelInstanceRefreshInput{AutoScalingGroupName: &name}) // there may be none
-			return true, failure
+		if errors.Is(failure, errRefresh) || failure != nil && how != CancelNever {
+			_, _ = client.CancelInstanceRefresh(s.ctx, &autoscaling.CancelInstanceRefreshInput{ // there may be none
+				AutoScalingGroupName: &name, WaitForTransitioningInstances: aws.Bool(how == CancelAfterLaunch),
+			})
 		}
 		isFull, err := s.hasCapacity(name)
 		refreshes, failed := client.DescribeInstanceRefreshes(s.ctx, &autoscaling.DescribeInstanceRefreshesInput{AutoScalingGroupName: &name})
 		if err = errors.Join(err, failed); err != nil {
 			return false, err
 		}
-		isRefreshed := len(refreshes.InstanceRefreshes) == 0 || refreshes.InstanceRefreshes[0].Status != astypes.InstanceRefreshStatusInProgress
-		return isRefreshed && isFull, nil
+		if all := refreshes.InstanceRefreshes; len(all) > 0 && all[0].EndTime == nil {
+			return false, nil
+		}
+		return failure != nil || isFull, failure
 	})
 }
 

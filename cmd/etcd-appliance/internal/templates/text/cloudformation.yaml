@@ -619,6 +619,9 @@ Resources:
       # Never ELB: without a quorum, the group would terminate every member.
       HealthCheckType: EC2
       HealthCheckGracePeriod: 0
+      # A canceled refresh leaves a surplus. By default the group would terminate an
+      # old member, and keep the instance that has the wrong settings.
+      TerminationPolicies: [NewestInstance]
       # Launch before terminating, for every kind of replacement.
       InstanceMaintenancePolicy:
         MinHealthyPercentage: 100

@@ -408,6 +408,10 @@ resource "aws_autoscaling_group" "cluster" {
   health_check_type         = "EC2" # never ELB: without a quorum, it would terminate every member
   health_check_grace_period = 0
 
+  # A canceled refresh leaves a surplus. By default the group would terminate an old
+  # member, and keep the instance that has the wrong settings.
+  termination_policies = ["NewestInstance"]
+
   # Do not wait for the instances: if they took too long, Terraform would mark the
   # group as tainted, and replace the whole cluster with the next apply.
   wait_for_capacity_timeout = "0"
