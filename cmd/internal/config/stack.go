@@ -57,3 +57,14 @@ func VariablesIn(userData string) map[string]string {
 	}
 	return found
 }
+
+// SettingOf returns the flag of the daemon that a variable sets, or nil.
+func SettingOf(variable string) *pflag.Flag {
+	var found *pflag.Flag
+	allSettings().VisitAll(func(f *pflag.Flag) {
+		if variable != "" && (variable == variableOf(f.Name) || variable == predecessors[f.Name]) {
+			found = f
+		}
+	})
+	return found
+}

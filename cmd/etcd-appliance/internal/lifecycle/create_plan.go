@@ -281,7 +281,14 @@ func (c *creation) planSoftware(ctx context.Context) (err error) {
 	return err
 }
 
-func (c *creation) checkSettings(context.Context) error {
+func (c *creation) checkSettings(ctx context.Context) error {
+	inherited := "" // a cluster comes back as it was
+	if c.before != nil {
+		inherited = c.before.parameters["Settings"]
+	}
+	if err := c.checkVariables(ctx, &c.findings, inherited, c.parameters, false); err != nil {
+		return err
+	}
 	version := c.parameters["EtcdVersion"]
 	if slices.Contains(c.request.Set, "EtcdVersion="+version) {
 		if err := c.checkInstalled(version, c.software.versions()); err != nil {

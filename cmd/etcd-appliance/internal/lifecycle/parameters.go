@@ -157,16 +157,10 @@ func (r *Request) asked(t *template, current parameters) (p parameters, err erro
 			return nil, err
 		}
 	}
-	return p, checkSettings(p["Settings"])
+	return p, checkSettings(p["Settings"], current["Settings"])
 }
 
 const etcdArgs = "ETCD_APPLIANCE_ETCD_ARG"
-
-// ownedVariables have parameters, which also set the permissions and which update checks.
-var ownedVariables = map[string]string{
-	"CLUSTER_NAME": "StackVersion", "HOSTED_ZONE": "HostedZoneId", "ARCHIVE": "ArchiveBucket", "RESTORE_FROM": "RestoreFrom",
-	"JOIN": "Join", "ETCD_VERSION": "EtcdVersion", "ON_QUORUM_LOSS": "OnQuorumLoss", "LOG_GROUP": "CloudWatch",
-}
 
 // mergeSettings changes variables and etcd's flags in the parameter Settings, and keeps the others.
 func mergeSettings(settings string, variables, flags []string) (string, error) {
@@ -178,10 +172,6 @@ func mergeSettings(settings string, variables, flags []string) (string, error) {
 		}
 	}
 	for _, variable := range variables {
-		name, _, _ := strings.Cut(variable, "=")
-		if own, isOwn := strings.CutPrefix(name, "ETCD_APPLIANCE_"); isOwn && ownedVariables[own] != "" && variable != name+"=" {
-			return "", refuse("use --set "+ownedVariables[own]+"=VALUE", "the template sets %s", name)
-		}
 		lines = assign(lines, variable)
 	}
 	if len(flags) > 0 {
@@ -212,8 +202,12 @@ func assign(list []string, assignment string) (changed []string) {
 	return changed
 }
 
-func checkSettings(settings string) error {
+// checkSettings refuses the new variables that the daemon would reject.
+func checkSettings(settings, current string) error {
 	for line := range strings.SplitSeq(settings, ";") {
+		if slices.Contains(strings.Split(current, ";"), line) {
+			continue
+		}
 		name, value, _ := strings.Cut(line, "=")
 		if err := config.CheckVariable(name, value); err != nil {
 			return err

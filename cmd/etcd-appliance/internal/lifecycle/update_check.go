@@ -14,7 +14,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// observe reads the cluster's status. Without one, the plan names what it could not check.
+// observe reads the cluster's status. If there can be none, the plan names what it could not check.
 func (u *update) observe(ctx context.Context) error {
 	switch {
 	case u.group.isEmpty():
@@ -23,6 +23,9 @@ func (u *update) observe(ctx context.Context) error {
 		u.seen, u.unseen = nil, errors.New("the stack has CloudWatch=off")
 	default:
 		u.seen, u.unseen = u.survey(ctx, u.stack)
+		if u.unseen != nil && ctx.Err() == nil {
+			return u.object("check etcd-appliance status --stack "+u.stack.name+", and run the command again", "cannot read the status of %s: %v", u.stack.name, u.unseen)
+		}
 	}
 	return ctx.Err()
 }
@@ -85,12 +88,20 @@ func (u *update) checkVersion(context.Context) error {
 	return u.checkInstalled(running.String(), u.installed()) // a new member joins with the cluster's version
 }
 
-func (u *update) checkSettings(context.Context) error {
+// checkSettings objects only to what changes, so that a setting of the stack blocks no other update.
+func (u *update) checkSettings(ctx context.Context) error {
 	if !u.changed("Settings", "EtcdVersion") {
 		return nil
 	}
+	if err := u.checkVariables(ctx, &u.findings, u.stack.parameters["Settings"], u.parameters, !u.group.isEmpty()); err != nil {
+		return err
+	}
 	if u.changed("Settings") && !u.runsThisRelease() {
 		u.skip("the settings by the instances' own release: they were checked as etcd-appliance %s reads them", u.Version)
+	}
+	oldArgs, oldIgnored := etcdArgsOf(u.stack.parameters["Settings"])
+	if args, ignored := etcdArgsOf(u.parameters["Settings"]); slices.Equal(args, oldArgs) && slices.Equal(ignored, oldIgnored) && !u.changed("EtcdVersion") {
+		return nil
 	}
 	running, target := u.versions()
 	minor, _, _ := states.ParseWanted(target)
