@@ -16,7 +16,7 @@ func newUpdateCommand() *cobra.Command {
 		Short: "change a cluster's size, settings, etcd version, OS or release",
 		Long: `Check an update against the release and the cluster, and show what it changes.
 After confirmation, apply it and wait until the cluster is healthy. If a new
-instance fails, the update is rolled back while the old members still serve.
+instance fails, the update is rolled back, and that instance is terminated first.
 
 What you do not name stays as it is, including the machine image and the release.
 The command refuses to replace a resource on which the data depends.`,

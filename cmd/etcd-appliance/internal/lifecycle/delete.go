@@ -191,6 +191,9 @@ func (d *deletion) apply(ctx context.Context) error {
 	if err := d.storeOverrides(ctx); err != nil {
 		return err
 	}
+	if err := d.unprotect(ctx, d.group); err != nil { // the group could not be scaled to zero
+		return err
+	}
 	if d.keepsArchive() && !d.group.isEmpty() {
 		if err := d.drain(ctx); err != nil {
 			return err

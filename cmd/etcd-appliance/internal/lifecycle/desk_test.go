@@ -48,6 +48,11 @@ type desk struct {
 	sick, full   atomic.Bool  // the cluster has no quorum, or the alarm NOSPACE
 	holds        atomic.Bool  // no launch ends
 	badVersion   atomic.Value // of the launch template, whose launches are abandoned
+	badStays     atomic.Bool  // unless this is set: their members vote, do not serve, and wait in the hook
+
+	listsAll  atomic.Bool  // the status has a member for each instance
+	unhealthy sync.Map     // the instances in service whose members are
+	fewest    atomic.Int32 // healthy members in service, since it was set
 }
 
 const (
@@ -91,20 +96,22 @@ func (d *desk) must(err error) {
 // turn ignores errors, because the next one repeats everything.
 func (d *desk) turn(ctx context.Context, settings aws.Config) {
 	var serving string
+	var members []status.Member
 	d.cloud.Do(func(c *awsfake.Cloud) {
+		members = d.members(c)
 		for _, i := range c.Instances() {
 			hook, result := map[string]string{"Pending:Wait": "launching", "Terminating:Wait": "terminating"}[i.Lifecycle], "CONTINUE"
 			if hook == "launching" && i.TemplateVersion == d.badVersion.Load() {
 				result = "ABANDON"
 			}
-			if hook == "launching" && d.holds.Load() {
+			if hook == "launching" && d.holds.Load() || result == "ABANDON" && d.badStays.Load() {
 				continue
 			}
 			if hook != "" {
 				c.AutoScaling(i.ID).CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
 					AutoScalingGroupName: &i.Group, InstanceId: &i.ID, LifecycleHookName: aws.String("etcd-appliance-" + hook), LifecycleActionResult: &result,
 				})
-			} else if i.Lifecycle == "InService" {
+			} else if _, isSick := d.unhealthy.Load(i.ID); i.Lifecycle == "InService" && !isSick {
 				serving = i.ID
 			}
 		}
@@ -116,13 +123,52 @@ func (d *desk) turn(ctx context.Context, settings aws.Config) {
 		StackName: aws.String("prod"), LogicalResourceId: aws.String("Group"), UniqueId: &serving, Status: "SUCCESS",
 	})
 	now, name, stream := time.Now(), aws.String("/etcd-appliance/prod"), aws.String("status")
-	line, _ := json.Marshal(map[string]any{"status": d.status(serving, now)})
+	var lines []logstypes.InputLogEvent
+	for _, s := range d.statuses(serving, members, now) {
+		line, _ := json.Marshal(map[string]any{"status": s})
+		lines = append(lines, logstypes.InputLogEvent{Timestamp: aws.Int64(now.UnixMilli()), Message: aws.String(string(line))})
+	}
 	if _, err := logs.NewFromConfig(settings).PutLogEvents(ctx, &logs.PutLogEventsInput{
-		LogGroupName: name, LogStreamName: stream, LogEvents: []logstypes.InputLogEvent{{Timestamp: aws.Int64(now.UnixMilli()), Message: aws.String(string(line))}},
+		LogGroupName: name, LogStreamName: stream, LogEvents: lines,
 	}); err != nil {
 		logs.NewFromConfig(settings).CreateLogGroup(ctx, &logs.CreateLogGroupInput{LogGroupName: name})
 		logs.NewFromConfig(settings).CreateLogStream(ctx, &logs.CreateLogStreamInput{LogGroupName: name, LogStreamName: stream})
 	}
+}
+
+// members returns the voters, and counts the healthy ones. It runs before a turn ends any launch,
+// so it sees each moment at which one is missing.
+func (d *desk) members(c *awsfake.Cloud) (members []status.Member) {
+	healthy := int32(0)
+	for _, i := range c.Instances() {
+		m := status.Member{ID: i.ID, Instance: i.ID, Role: status.Follower, Health: status.Fact{Is: states.No}, Version: "3.7.4"}
+		switch _, isSick := d.unhealthy.Load(i.ID); {
+		case i.Lifecycle == "InService" && !isSick:
+			m.Health.Is = states.Yes
+			healthy++
+		case i.Lifecycle == "InService", i.Lifecycle == "Pending:Wait" && i.TemplateVersion == d.badVersion.Load() && d.badStays.Load():
+			m.Unhealthy = aws.Time(time.Now().Add(-time.Minute))
+		default:
+			continue
+		}
+		members = append(members, m)
+	}
+	if fewest := d.fewest.Load(); healthy < fewest {
+		d.fewest.CompareAndSwap(fewest, healthy)
+	}
+	return members
+}
+
+func (d *desk) statuses(leader string, members []status.Member, now time.Time) (all []status.Status) {
+	if !d.listsAll.Load() {
+		return []status.Status{d.status(leader, now)}
+	}
+	for _, m := range members {
+		s := d.status(m.Instance, now)
+		s.Members.List, s.Ready = members, s.Ready && m.Health.Is == states.Yes
+		all = append(all, s)
+	}
+	return all
 }
 
 func (d *desk) status(instance string, now time.Time) status.Status {

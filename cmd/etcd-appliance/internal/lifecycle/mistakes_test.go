@@ -48,6 +48,10 @@ var mistakes = []struct {
 	{"--etcd-arg=--heartbeat-interval=900", rolledBack, "Unchecked +whether etcd accepts the values"},
 	{"--env=ETCD_APPLIANCE_COMPACT_AFTR=1h", refused, "did you mean ETCD_APPLIANCE_COMPACT_AFTER"},
 	{"--env=ETCD_APPLIANCE_COMPACT_AFTER=1", refused, "positive duration"},
+	{"--env=ETCD_APPLIANCE_CLIENT_PORT=2479", refused, "must match on all members.*leave it out.*--force"},
+	{"--env=ETCD_APPLIANCE_ARCHIVE_KMS_KEY=alias/typo", refused, "KMS has no key alias/typo"},
+	{"--env=ETCD_APPLIANCE_ARCHIVE_KMS_KEY=alias/etcd-prod", refused, "S3 cannot encrypt with alias/etcd-prod .RSA_3072"},
+	{"--set=Settings=ETCD_APPLIANCE_ARCHIVE=", refused, "the template sets.*--set ArchiveBucket"},
 	{"--env=HTTPS_PROXY=http://proxi:3128", rolledBack, ""},
 	{"--env=ETCD_LOG_LEVEL=debug", harmless, "etcd does not get it, and the plan says so"},
 	{"--image=ami_1", refused, "Ami cannot be"},
@@ -142,18 +146,20 @@ func TestMistakes_CostNothing(t *testing.T) {
 	d := newDesk(t)
 	d.etcd.Store("3.5.36")
 	d.running("EtcdVersion=3.5")
-	d.session.pause /= 4 // an update waits for 300 pauses before it is undone
+	pause := d.session.pause
 	for _, m := range mistakes {
 		t.Log(m.line)
 		before := d.stack()
+		d.session.pause = pause
 		switch d.session.Out, d.session.DryRun = &d.out, m.outcome == harmless; m.outcome {
 		case refused:
 			d.session.Out = actAt{&d.out, "Sets ", func() { t.Fatalf("it shows a plan:\n%s", &d.out) }}
 			d.expect(d.typed(m.line), "!"+m.text)
 		case rolledBack:
 			d.failNextVersion()
-			d.expect(d.typed(m.line), "!"+m.text+".*is rolled back.*ROLLBACK_COMPLETE\ncause: i-.*earlier settings again")
+			d.expect(d.typed(m.line), "!"+m.text+".*is rolled back.*rolled back and healthy.*ROLLBACK_COMPLETE\ncause: i-.*earlier settings again")
 		case undone:
+			d.session.pause /= 4 // an update waits for 300 pauses before it is undone
 			d.session.Out = actAt{&d.out, "The stack is updated", func() { d.sick.Store(true) }}
 			d.expect(d.typed(m.line), "!"+m.text)
 			d.sick.Store(false)

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
 // refusedLaunches is how often EC2 may refuse an instance. A zone can lack capacity for a moment.
@@ -45,37 +46,48 @@ func (t *trial) failure(g *group, seen []event) *event {
 	return nil
 }
 
-// followUpdate prints the progress of an update until it ends, and cancels it once a launch has failed.
-func (s *Session) followUpdate(ctx context.Context, before *stack) (*progress, error) {
+// followUpdate prints the progress of an update until it ends. It cancels the update on request,
+// or once a launch has failed.
+func (s *Session) followUpdate(ctx context.Context, before *stack, cancels bool) (*progress, error) {
 	var t trial
-	return s.follow(ctx, before, func(ctx context.Context, p *progress) error {
-		if p.stack.StackStatus != types.StackStatusUpdateInProgress || p.cause != nil {
+	r, mayProtect := &rollback{Session: s}, false
+	p, err := s.follow(ctx, before, func(ctx context.Context, p *progress) error {
+		switch state := p.stack.StackStatus; {
+		case state == types.StackStatusUpdateRollbackInProgress, state == types.StackStatusUpdateInProgress && r.isCanceled:
+			mayProtect = true
+			return r.step(ctx, p.stack)
+		case state != types.StackStatusUpdateInProgress:
 			return nil
 		}
 		g, err := s.groupOf(ctx, p.stack)
 		if err != nil {
 			return err
 		}
-		cause := t.failure(g, p.seen)
-		if cause == nil {
-			return nil
+		if !cancels && p.cause == nil {
+			if p.cause = t.failure(g, p.seen); p.cause == nil {
+				return nil
+			}
+			s.say("A new instance has failed, so the update is rolled back.")
 		}
-		s.say("A new instance has failed, so the update is rolled back.")
-		if err := s.cancel(ctx, p.stack); err != nil {
-			return err
-		}
-		p.cause = cause
-		return nil
+		mayProtect = true
+		return r.cancel(ctx, p.stack, g)
 	})
+	if mayProtect {
+		r.close(ctx, p.stack)
+	}
+	return p, err
 }
 
-// cancel starts the rollback, unless the update has ended meanwhile.
-func (s *Session) cancel(ctx context.Context, k *stack) error {
-	_, err := cloudformation.NewFromConfig(s.aws).CancelUpdateStack(ctx, &cloudformation.CancelUpdateStackInput{StackName: k.StackId})
-	if err != nil && !hasCode(err, "ValidationError") {
-		return fmt.Errorf("cancel the update: %w", err)
+// endProtection completes a command that was killed, unless a rollback may still need the protection.
+func (s *Session) endProtection(ctx context.Context, k *stack) error {
+	if s.DryRun || k.StackStatus == types.StackStatusUpdateRollbackInProgress || k.resources["Group"] == "" {
+		return nil
 	}
-	return nil
+	g, err := s.groupOf(ctx, k)
+	if err != nil {
+		return err
+	}
+	return s.unprotect(ctx, g)
 }
 
 // rolledBack completes a rollback, and returns why the update has failed.
@@ -84,10 +96,19 @@ func (s *Session) rolledBack(ctx context.Context, tried parameters, p *progress)
 	if k.StackStatus != types.StackStatusUpdateRollbackComplete {
 		return p.failure("fix the cause, and run etcd-appliance update --cancel --stack " + k.name)
 	}
+	if err := s.completeRollback(ctx, tried, k); err != nil {
+		return refuse(cli.HintOf(err), "%v\n%w", p.failure(""), err)
+	}
+	return p.failure("the stack has its earlier settings again; correct the cause, and run the command again")
+}
+
+// completeRollback does what is left after CloudFormation's rollback, and waits for the cluster.
+func (s *Session) completeRollback(ctx context.Context, tried parameters, k *stack) error {
 	if err := s.restoreSigners(ctx, tried, k); err != nil {
 		return err
 	}
-	return p.failure("the stack has its earlier settings again; correct the cause, and run the command again")
+	u := &update{Session: s, stack: k, parameters: k.parameters}
+	return u.verify(ctx, k, "rolled back")
 }
 
 // restoreSigners undoes what an update has changed outside the stack.
@@ -106,22 +127,30 @@ func (s *Session) cancelUpdate(ctx context.Context, name string) error {
 		return cmp.Or(err, s.missing(name))
 	case k.StackStatus == types.StackStatusUpdateRollbackComplete:
 		s.say("The last update of %s is already rolled back.", k.name)
-		return nil
+		if err := s.endProtection(ctx, k); err != nil || s.DryRun {
+			return err
+		}
+		return s.completeRollback(ctx, k.parameters, k)
 	case k.StackStatus != types.StackStatusUpdateInProgress && !k.is("UPDATE_ROLLBACK"):
 		return refuse("to undo an update that has ended, run update with the earlier values", "no update of %s is in progress: the stack is in the state %s", k.name, k.StackStatus)
 	}
 	if k.StackStatus == types.StackStatusUpdateInProgress || k.StackStatus == types.StackStatusUpdateRollbackFailed {
 		s.showAccount()
 		s.show("Sets", "all parameters and the template of %s back to those before its last update", k.name)
-		s.show("Instances", "are replaced if the update has changed their settings. Each new member joins before an old one leaves")
+		s.show("Instances", "are replaced if the update has changed their settings. Unhealthy ones go first, and each new member joins before a healthy one leaves")
 		if yes, err := s.approves(ctx, k.parameters, operator.ConfirmUntil, "Roll back "+k.name+"?"); !yes {
 			return err
 		}
-		if err := s.startRollback(ctx, k); err != nil {
-			return err
+	} else if s.DryRun {
+		s.say("The last update of %s is being rolled back.", k.name)
+		return nil
+	}
+	if k.StackStatus == types.StackStatusUpdateRollbackFailed {
+		if _, err := cloudformation.NewFromConfig(s.aws).ContinueUpdateRollback(ctx, &cloudformation.ContinueUpdateRollbackInput{StackName: k.StackId}); err != nil {
+			return fmt.Errorf("continue the rollback: %w", err)
 		}
 	}
-	p, err := s.follow(ctx, k, nil)
+	p, err := s.followUpdate(ctx, k, true)
 	switch {
 	case err != nil:
 		return err
@@ -130,21 +159,7 @@ func (s *Session) cancelUpdate(ctx context.Context, name string) error {
 	case p.stack.StackStatus != types.StackStatusUpdateRollbackComplete:
 		return p.failure("fix the cause, and run the command again")
 	}
-	if err := s.restoreSigners(ctx, k.parameters, p.stack); err != nil {
-		return err
-	}
-	u := &update{Session: s, stack: p.stack, parameters: p.stack.parameters}
-	return u.verify(ctx, p.stack, "rolled back")
-}
-
-func (s *Session) startRollback(ctx context.Context, k *stack) error {
-	if k.StackStatus == types.StackStatusUpdateInProgress {
-		return s.cancel(ctx, k)
-	}
-	if _, err := cloudformation.NewFromConfig(s.aws).ContinueUpdateRollback(ctx, &cloudformation.ContinueUpdateRollbackInput{StackName: k.StackId}); err != nil {
-		return fmt.Errorf("continue the rollback: %w", err)
-	}
-	return nil
+	return s.completeRollback(ctx, k.parameters, p.stack)
 }
 
 // undo returns to the earlier parameters after an update that has left a healthy cluster unhealthy,

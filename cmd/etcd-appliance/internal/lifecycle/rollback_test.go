@@ -39,7 +39,7 @@ func TestCancel_RollsBackAndSeesTheCluster(t *testing.T) {
 	d.expect(d.typed("--instances=5"), "!has failed.*update --cancel")
 	d.releaseAt("back to those")
 	d.expect(d.typed("--cancel"), "prod is rolled back and healthy")
-	d.expect(d.typed("--cancel"), "already rolled back")
+	d.expect(d.typed("--cancel"), "already rolled back.*rolled back and healthy")
 	if got := d.stack().parameters["InstanceType"]; got != "m6i.large" {
 		t.Errorf("the instance type is %s, want m6i.large", got)
 	}

@@ -98,6 +98,9 @@ func (s *Session) settled(ctx context.Context, r *Request) (k *stack, hasWaited 
 	if k, err = s.find(ctx, r.Name); k == nil {
 		return nil, false, cmp.Or(err, s.missing(r.Name))
 	}
+	if err := s.endProtection(ctx, k); err != nil {
+		return nil, false, err
+	}
 	if hasWaited = k.isBusy() && !s.DryRun; hasWaited {
 		if k, err = s.awaitEarlier(ctx, r, k); err != nil {
 			return nil, true, err
@@ -121,7 +124,7 @@ func (s *Session) settled(ctx context.Context, r *Request) (k *stack, hasWaited 
 // values continues: it is the correction.
 func (s *Session) awaitEarlier(ctx context.Context, r *Request, k *stack) (*stack, error) {
 	s.say("Waiting for the stack %s, which is in the state %s.", k.name, k.StackStatus)
-	p, err := s.followUpdate(ctx, k)
+	p, err := s.followUpdate(ctx, k, false)
 	if err != nil || !strings.Contains(string(p.stack.StackStatus), "ROLLBACK") {
 		return p.stack, err
 	}
@@ -396,7 +399,7 @@ func (u *update) execute(ctx context.Context) (*stack, error) {
 		return nil, refuse("run the command again for a new plan", "start the update: %w", err)
 	}
 	u.changes.id = nil
-	p, err := u.followUpdate(ctx, u.stack)
+	p, err := u.followUpdate(ctx, u.stack, false)
 	if err == nil && p.stack.StackStatus != types.StackStatusUpdateComplete {
 		err = u.rolledBack(ctx, after, p)
 	}

@@ -1,0 +1,284 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/terminate"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+const (
+	launchingHook = "etcd-appliance-launching" // of the template
+	// longestProtection is below the hour after which a refresh that waits for protected instances fails.
+	longestProtection = 45 * time.Minute
+	// currentStatus is the age up to which no heartbeat is missing. A daemon also sends its status
+	// as soon as a voter's health changes.
+	currentStatus = status.HeartbeatEvery + 10*time.Second
+	// longerThanRestart is how long a member in service must have been unhealthy to go first.
+	longerThanRestart = 30 * time.Second
+)
+
+// rollback makes the bad instances of a rollback go before any healthy member. Auto Scaling picks
+// instances without regard to their members: for the surplus of a canceled refresh or of a smaller
+// size, and in the rollback's own refresh. So the instances in service are protected from both, for
+// as long as there is a worse one.
+type rollback struct {
+	*Session
+	begun      time.Time
+	isCanceled bool     // by this command
+	canceled   string   // the update's refresh, if this command has canceled it
+	inFlight   []string // the launches for which a canceled refresh waits
+	ended      []string // by this command; the group can show that later
+	isDenied   bool     // the caller may only follow
+}
+
+// moment is what a step of a rollback sees.
+type moment struct {
+	at         time.Time
+	group      *group
+	refresh    astypes.InstanceRefresh // the newest; zero if there is none
+	isUpdating bool                    // CloudFormation has not begun the rollback
+	survey     *status.Survey          // nil if there is none
+}
+
+// cancel starts the rollback, unless the update has ended meanwhile.
+func (r *rollback) cancel(ctx context.Context, k *stack, g *group) error {
+	refresh, err := r.newestRefresh(ctx, g)
+	if err == nil {
+		err = r.protect(ctx, g)
+	}
+	if err = r.unlessDenied(err); err != nil {
+		return err
+	}
+	_, err = cloudformation.NewFromConfig(r.aws).CancelUpdateStack(ctx, &cloudformation.CancelUpdateStackInput{StackName: k.StackId})
+	if err == nil {
+		r.canceled = aws.ToString(refresh.InstanceRefreshId)
+	} else if !hasCode(err, "ValidationError") {
+		return fmt.Errorf("cancel the update: %w", err)
+	}
+	r.isCanceled = true
+	return nil
+}
+
+// unlessDenied lets a rollback continue without the permissions for the group, because a wrong
+// update that stays is worse.
+func (r *rollback) unlessDenied(err error) error {
+	if !hasCode(err, "AccessDenied", "AccessDeniedException") {
+		return err
+	}
+	r.say("warning: the group may terminate a healthy member first: %v", err)
+	r.isDenied = true
+	return nil
+}
+
+// step takes one step of a rollback that is in progress.
+func (r *rollback) step(ctx context.Context, k *stack) error {
+	if r.isDenied {
+		return nil
+	}
+	if r.begun.IsZero() {
+		r.begun = time.Now()
+	}
+	m, err := r.look(ctx, k)
+	if m != nil {
+		err = r.act(ctx, m)
+	}
+	return r.unlessDenied(err)
+}
+
+// look returns nil if the refresh has changed while the group was read.
+func (r *rollback) look(ctx context.Context, k *stack) (*moment, error) {
+	g, err := r.groupOf(ctx, k)
+	if g == nil {
+		return nil, err
+	}
+	m := &moment{isUpdating: k.StackStatus == types.StackStatusUpdateInProgress}
+	if m.refresh, err = r.newestRefresh(ctx, g); err != nil {
+		return nil, err
+	}
+	if m.group, err = r.groupOf(ctx, k); m.group == nil {
+		return nil, err
+	}
+	again, err := r.newestRefresh(ctx, g)
+	if err != nil || aws.ToString(again.InstanceRefreshId) != aws.ToString(m.refresh.InstanceRefreshId) || again.Status != m.refresh.Status {
+		return nil, err
+	}
+	if k.isMonitored() {
+		m.survey, _ = r.survey(ctx, k) // without one, no instance is ended
+	}
+	m.at = time.Now()
+	return m, nil
+}
+
+func (r *rollback) newestRefresh(ctx context.Context, g *group) (newest astypes.InstanceRefresh, err error) {
+	if g == nil {
+		return newest, nil
+	}
+	out, err := autoscaling.NewFromConfig(r.aws).DescribeInstanceRefreshes(ctx, &autoscaling.DescribeInstanceRefreshesInput{
+		AutoScalingGroupName: g.AutoScalingGroupName, MaxRecords: aws.Int32(1),
+	})
+	if err != nil {
+		return newest, fmt.Errorf("read the instance refresh: %w", err)
+	}
+	if len(out.InstanceRefreshes) > 0 {
+		newest = out.InstanceRefreshes[0]
+	}
+	return newest, nil
+}
+
+func (r *rollback) act(ctx context.Context, m *moment) error {
+	protects, next := r.decide(m)
+	change := r.unprotect
+	if protects {
+		change = r.protect
+	}
+	if err := change(ctx, m.group); err != nil {
+		return err
+	}
+	// AWS does not say that CancelUpdateStack ends the refresh, which the protection would keep waiting.
+	if m.isRefreshing() && aws.ToString(m.refresh.InstanceRefreshId) == r.canceled && time.Since(r.begun) > 20*r.pause {
+		_, err := autoscaling.NewFromConfig(r.aws).CancelInstanceRefresh(ctx, &autoscaling.CancelInstanceRefreshInput{AutoScalingGroupName: m.group.AutoScalingGroupName})
+		if err != nil && !hasCode(err, "ActiveInstanceRefreshNotFound") {
+			return fmt.Errorf("cancel the instance refresh: %w", err)
+		}
+	}
+	if next == nil {
+		return nil
+	}
+	return r.end(ctx, m.group, next)
+}
+
+// decide returns whether the instances in service must be protected, and the one to end now, if any.
+// It ends only an instance that the group would not replace with the update's settings.
+func (r *rollback) decide(m *moment) (protects bool, next *astypes.Instance) {
+	g := m.group
+	launching := g.instancesIn(string(astypes.LifecycleStatePending))
+	serving, desired := len(g.instancesIn(string(astypes.LifecycleStateInService))), int(aws.ToInt32(g.DesiredCapacity))
+	isCanceling := m.refresh.Status == astypes.InstanceRefreshStatusCancelling
+	if isCanceling && r.inFlight == nil {
+		r.inFlight = append([]string{}, launching...)
+	}
+	var goesAnyway func(*astypes.Instance) bool
+	switch {
+	case m.isRefreshing() && (m.isUpdating || aws.ToString(m.refresh.InstanceRefreshId) == r.canceled):
+		protects, goesAnyway = true, func(*astypes.Instance) bool { return false }
+	case m.isRefreshing(): // the rollback's
+		goesAnyway = m.isOutdated
+	default:
+		protects = m.isUpdating || isCanceling || len(launching) > 0 || serving < desired
+		goesAnyway = func(i *astypes.Instance) bool {
+			return serving+len(launching) > desired || isCanceling && slices.Contains(r.inFlight, aws.ToString(i.InstanceId))
+		}
+	}
+	for i := range g.Instances {
+		in, id := &g.Instances[i], aws.ToString(g.Instances[i].InstanceId)
+		isUnhealthy := in.LifecycleState == astypes.LifecycleStateInService && m.member(id).Health.Is == states.No
+		if !goesAnyway(in) || !isUnhealthy && !slices.Contains(launching, id) {
+			continue
+		}
+		protects = true
+		if next == nil && !slices.Contains(r.ended, id) && m.mayEnd(in, r.ended) {
+			next = in
+		}
+	}
+	return protects && m.at.Sub(r.begun) < longestProtection, next
+}
+
+func (m *moment) isRefreshing() bool {
+	return m.refresh.Status == astypes.InstanceRefreshStatusPending || m.refresh.Status == astypes.InstanceRefreshStatusInProgress
+}
+
+// isOutdated reports whether the refresh replaces an instance. With a desired configuration, the
+// group has that version only after the refresh.
+func (m *moment) isOutdated(i *astypes.Instance) bool {
+	target := m.group.LaunchTemplate
+	if d := m.refresh.DesiredConfiguration; d != nil {
+		target = d.LaunchTemplate
+	}
+	return target != nil && i.LaunchTemplate != nil && aws.ToString(i.LaunchTemplate.Version) != aws.ToString(target.Version)
+}
+
+// member returns a zero member, whose health is unknown, if the instance has none.
+func (m *moment) member(id string) status.Member {
+	for i := 0; m.survey != nil && i < len(m.survey.Members); i++ {
+		if m.survey.Members[i].Instance == id {
+			return m.survey.Members[i]
+		}
+	}
+	return status.Member{}
+}
+
+// mayEnd reports whether a current status shows that an instance is no healthy voter, and that the
+// cluster does not need it.
+func (m *moment) mayEnd(in *astypes.Instance, ended []string) bool {
+	if m.survey == nil || m.at.Sub(m.survey.Here.At) > currentStatus || m.survey.Here.Members.Known.Is != states.Yes {
+		return false
+	}
+	id, v := aws.ToString(in.InstanceId), *m.survey
+	switch own := m.member(id); in.LifecycleState {
+	case astypes.LifecycleStateInService:
+		if own.Unhealthy == nil || v.Here.At.Sub(*own.Unhealthy) < longerThanRestart {
+			return false
+		}
+	case astypes.LifecycleStatePendingWait:
+		if own.Health.Is == states.Yes && own.Role != status.Learner { // its launch is about to succeed
+			return false
+		}
+		// It can have been promoted since, and an abandoned launch gives it no time to leave.
+		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(other status.Member) bool { return other.Instance == id })
+		v.Members = append(v.Members, status.Member{Instance: id, Role: status.Follower})
+	default:
+		return false
+	}
+	staying := m.group.inService(func(i *astypes.Instance) bool { return !slices.Contains(ended, aws.ToString(i.InstanceId)) })
+	return terminate.NewPlan(&v, id, func(other string) bool { return !slices.Contains(staying, other) }).Objection == nil
+}
+
+// end abandons a launch through its hook, because AWS does not say that a request to terminate the
+// instance ends that wait.
+func (r *rollback) end(ctx context.Context, g *group, in *astypes.Instance) (err error) {
+	client, id := autoscaling.NewFromConfig(r.aws), aws.ToString(in.InstanceId)
+	if in.LifecycleState == astypes.LifecycleStateInService {
+		_, err = client.TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
+			InstanceId: &id, ShouldDecrementDesiredCapacity: aws.Bool(false),
+		})
+	} else {
+		_, err = client.CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
+			AutoScalingGroupName: g.AutoScalingGroupName, InstanceId: &id,
+			LifecycleHookName: aws.String(launchingHook), LifecycleActionResult: aws.String("ABANDON"),
+		})
+	}
+	switch {
+	case hasCode(err, "ValidationError", "ScalingActivityInProgress"): // the group has acted first; the next step sees how
+		return nil
+	case err != nil:
+		return fmt.Errorf("terminate %s: %w", id, err)
+	}
+	r.ended = append(r.ended, id)
+	r.say("Terminating %s first, because it is no healthy voter.", id)
+	return nil
+}
+
+// close ends the protection, also after an interruption, because the rollback's refresh would wait
+// for it and then fail.
+func (r *rollback) close(ctx context.Context, k *stack) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 15*time.Second)
+	defer cancel()
+	g, err := r.groupOf(ctx, k)
+	if err == nil {
+		err = r.unprotect(ctx, g)
+	}
+	if err != nil {
+		r.say("warning: instances may still be protected from scale-in, which blocks their replacement; run the command again: %v", err)
+	}
+}
