@@ -2,9 +2,11 @@ package machine_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,56 +16,137 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/writelog"
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/machine"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/stack"
 )
 
 const (
 	forgottenUnit = "--quota-backend-bytes=8"
 	misspeltFlag  = "--quota-backend-byte=4G"
+	// With this, a new member votes, but no client and no daemon reaches it.
+	closedPort = "ETCD_APPLIANCE_CLIENT_PORT=2479"
 )
 
-// TestMistakes rolls wrong settings out to the stack that create makes, while a client writes.
+// shop is a cluster of create, with a client that writes.
+type shop struct {
+	*laptop
+	log writelog.Log
+}
+
+type shopStep struct {
+	name string
+	run  func(*shop, *testing.T)
+}
+
+// TestMistakes rolls wrong settings out to the stack that create makes, and cuts the power of its
+// hosts, while a client writes.
 func TestMistakes(t *testing.T) {
 	long(t)
-	l := laptopOf(t, &cluster{name: "shop", parameters: map[string]string{"HostedZone": "etcd-shop.internal"}, stopWatching: func() {}})
-	defer l.delete(t)
-	l.run(t, "y\n", 0, "shop is ready", "create", "shop", "--release", release)
-	l.run(t, "", 0, "The user app", "admit", "app", "--prefix", "/app/", "--stack", "shop")
-	l.tls = l.identity(t)
-	l.watch(map[string]string{region: l.group()})
-	l.forms(t)
-	var log writelog.Log
-	client, n := l.client(t), 0
-	stop := writelog.Repeat(t.Context(), 100*time.Millisecond, func(ctx context.Context) {
-		if urls := servingURLs(l.Latest()); len(urls) > 0 && !slices.Equal(urls, client.Endpoints()) {
+	for name, steps := range map[string][]shopStep{
+		"shop": {
+			{"update refuses them", (*shop).refusesMistakes},
+			{"update rolls back", (*shop).rollsBack},
+			{"a plain update is canceled", (*shop).cancelsPlainUpdate},
+			{"a plain update is rolled back by AWS", (*shop).failsPlainUpdate},
+		},
+		"bank": {
+			{"a voter that does not serve goes first", (*shop).rollsBackVoter},
+			{"two hosts die", (*shop).losesTwoHosts},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := openShop(t, name)
+			for _, step := range steps {
+				if !t.Run(step.name, func(t *testing.T) { step.run(s, t) }) {
+					s.explain(t)
+					return
+				}
+			}
+		})
+	}
+}
+
+func openShop(t *testing.T, name string) *shop {
+	s := &shop{laptop: laptopOf(t, &cluster{name: name, parameters: map[string]string{"HostedZone": "etcd-" + name + ".internal"}, stopWatching: func() {}})}
+	t.Cleanup(func() { s.delete(t) })
+	s.run(t, "y\n", 0, name+" is ready", "create", name, "--release", release)
+	s.run(t, "", 0, "The user app", "admit", "app", "--prefix", "/app/", "--stack", name)
+	s.tls = s.identity(t)
+	s.watch(map[string]string{region: s.group()})
+	s.forms(t)
+	client, n := s.client(t), 0
+	t.Cleanup(writelog.Repeat(t.Context(), 100*time.Millisecond, func(ctx context.Context) {
+		if urls := servingURLs(s.Latest()); len(urls) > 0 && !slices.Equal(urls, client.Endpoints()) {
 			client.SetEndpoints(urls...)
 		}
 		n++
-		log.Put(ctx, client, time.Second, fmt.Sprint("/app/", n), "")
+		s.log.Put(ctx, client, time.Second, fmt.Sprint("/app/", n), "")
+	}))
+	return s
+}
+
+// unharmed checks that three healthy voters are in service in every view during a change, that the
+// cluster is whole when the change returns, and that no write is lost or has waited for long.
+func (s *shop) unharmed(t *testing.T, change func()) {
+	t.Helper()
+	const slowProbes = 10 * time.Second // a probe has one second, which a busy host can exceed
+	served, views, slow := map[string]time.Time{}, 0, 0
+	for _, i := range s.settles(t, patience).InService() {
+		served[i.ID] = time.Now()
+	}
+	s.log.Lap()
+	ctx, stop := context.WithCancel(t.Context())
+	var sampler sync.WaitGroup
+	defer func() { stop(); sampler.Wait() }()
+	sampler.Go(func() {
+		_, _ = s.Wait(ctx, func(v *clusterview.View) error {
+			healthy, responding := 0, 0
+			for _, i := range v.Instances {
+				if i.Etcd.Serves {
+					served[i.ID] = v.Ended
+				}
+			}
+			for _, i := range v.InService() {
+				if i.Etcd.Serves {
+					responding++
+				}
+				if v.Begun.Sub(served[i.ID]) < slowProbes {
+					healthy++
+				}
+			}
+			if len(v.Errors) > 0 {
+				return errors.Join(v.Errors...)
+			}
+			if views++; responding < 3 {
+				slow++
+			}
+			if healthy < 3 {
+				t.Errorf("at %s only %d healthy voters are in service: %+v", v.Begun.Format(time.TimeOnly), healthy, v.Instances)
+				return nil
+			}
+			return errors.New("the change continues")
+		})
 	})
-	defer stop()
-	for _, step := range []struct {
-		name string
-		run  func(*testing.T)
-	}{
-		{"update refuses them", l.refusesMistakes},
-		{"update rolls back", l.rollsBack},
-		{"a plain update is rolled back by AWS", l.failsPlainUpdate},
-		{"a plain update is canceled", l.cancelsPlainUpdate},
-		{"a lost member is replaced", l.replacesLost},
-	} {
-		if !t.Run(step.name, step.run) {
-			l.explain(t)
-			return
-		}
-		t.Logf("%s: the longest wait was %s", step.name, log.Lap().Lap)
-	}
+	change()
+	s.until(t, slowProbes, func(v *clusterview.View) error { return v.Healthy(3) })
 	stop()
-	written := log.Progress()
-	t.Logf("%d writes were acknowledged", written.Acked)
-	lost, err := log.Lost(t.Context(), l.client(t), "/app/")
-	if err != nil || len(lost) > 0 || written.Longest > 20*time.Second {
-		t.Errorf("lost %v (%v), and waited for up to %s; want no loss, and at most 20 s", lost, err, written.Longest)
+	sampler.Wait()
+	written, lost := s.log.Lap(), s.lost(t)
+	t.Logf("%d views, of which %d lacked a response; %d writes so far, %d lost; the longest wait was %s", views, slow, written.Acked, len(lost), written.Lap)
+	if views == 0 || len(lost) > 0 || written.Lap > 20*time.Second {
+		t.Errorf("want views, no loss, and a wait of at most 20 s; lost %v", lost)
 	}
+}
+
+func (s *shop) lost(t *testing.T) []writelog.Write {
+	t.Helper()
+	lost, err := s.log.Lost(t.Context(), s.client(t), "/app/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lost
 }
 
 func servingURLs(v *clusterview.View) (urls []string) {
@@ -86,41 +169,105 @@ func (l *laptop) refusesMistakes(t *testing.T) {
 	l.run(t, "", 0, "The archive has no kept data.*On i-.*No data is kept", "kept", "list", "--stack", l.name)
 }
 
-func (l *laptop) rollsBack(t *testing.T) {
-	l.run(t, "y\n", 1, `Warning +etcd \S+ has no flag.*is rolled back.*ended in UPDATE_ROLLBACK_COMPLETE\n[^\n]*cause: [^\n]*not defined: -quota-backend-byte`,
-		"update", "--stack", l.name, "--etcd-arg="+misspeltFlag, "--force")
-	l.settles(t, patience)
-}
-
-func (l *laptop) failsPlainUpdate(t *testing.T) {
-	l.deploysUntilLaunchFails(t, forgottenUnit)
-	cloud.Stacks().FailRefresh(l.name)
-	l.until(t, 3*patience, func(*clusterview.View) error {
-		if state := l.stackNow(t).StackStatus; state != types.StackStatusUpdateRollbackComplete {
-			return fmt.Errorf("the stack is in the state %s", state)
-		}
-		return nil
+// rollsBack has a value that only etcd can refuse.
+func (s *shop) rollsBack(t *testing.T) {
+	s.unharmed(t, func() {
+		s.run(t, "y\n", 1, `is rolled back and healthy.*ended in UPDATE_ROLLBACK_COMPLETE\n[^\n]*cause: [^\n]*election-timeout`,
+			"update", s.name, "--etcd-arg=--election-timeout=10")
+		s.run(t, "", 0, "are all replaced", "update", s.name, "--etcd-arg=--election-timeout=2000", "--dry-run")
 	})
-	l.settles(t, patience)
 }
 
-func (l *laptop) cancelsPlainUpdate(t *testing.T) {
-	l.deploysUntilLaunchFails(t, misspeltFlag)
-	l.run(t, "", 1, "in progress.*update --cancel --stack shop", "update", "--stack", l.name, "--instances", "5", "--dry-run")
-	l.run(t, "y\n", 0, "shop is rolled back and healthy", "update", "--stack", l.name, "--cancel")
+func (s *shop) rollsBackVoter(t *testing.T) {
+	s.run(t, "y\n", 78, "must match on all members", "update", s.name, "--env", closedPort)
+	s.unharmed(t, func() {
+		s.run(t, "y\n", 1, `is rolled back and healthy.*ended in UPDATE_ROLLBACK_COMPLETE\n[^\n]*cause: [^\n]*unhealthy`,
+			"update", s.name, "--env", closedPort, "--force")
+	})
 }
 
-func (l *laptop) replacesLost(t *testing.T) {
-	l.settles(t, patience)
-	lost := l.follower(t)
-	lost.PowerCut()
-	terminate(t, region, lost.ID)
-	l.until(t, 2*patience, func(v *clusterview.View) error {
-		if slices.ContainsFunc(v.InService(), func(i clusterview.Instance) bool { return i.ID == lost.ID }) {
-			return fmt.Errorf("%s is in service", lost.ID)
+// cancelsPlainUpdate cancels before any daemon gives the voter up, and AWS waits for its launch.
+func (s *shop) cancelsPlainUpdate(t *testing.T) {
+	cloud.Stacks().SetCancel(s.name, stack.CancelAfterLaunch)
+	defer cloud.Stacks().SetCancel(s.name, stack.CancelImmediately)
+	s.unharmed(t, func() {
+		s.deploy(t, closedPort)
+		s.until(t, 2*patience, func(v *clusterview.View) error {
+			leader, _ := v.Leader()
+			if m := leader.Etcd.Members; len(m) < 4 || slices.ContainsFunc(m, func(m clusterview.Member) bool { return m.Learner }) {
+				return errors.New("the new member does not vote")
+			}
+			return nil
+		})
+		s.run(t, "", 1, "in progress.*update --cancel --stack "+s.name, "update", s.name, "--instances", "5", "--dry-run")
+		s.run(t, "y\n", 0, `Terminating i-\w+ first.*is rolled back and healthy`, "update", s.name, "--cancel")
+	})
+}
+
+// failsPlainUpdate has no command that follows the rollback, so only the termination policy keeps the
+// members when the refresh fails during its second launch.
+func (s *shop) failsPlainUpdate(t *testing.T) {
+	s.unharmed(t, func() {
+		s.deploy(t, "ETCD_APPLIANCE_ETCD_ARG="+forgottenUnit)
+		tried := map[string]bool{}
+		s.until(t, 2*patience, func(v *clusterview.View) error {
+			for _, i := range v.Instances {
+				if strings.HasPrefix(i.Lifecycle, "Pending") {
+					tried[i.ID] = true
+				}
+			}
+			if len(tried) < 2 {
+				return errors.New("the first launch has not failed")
+			}
+			return nil
+		})
+		cloud.Stacks().FailRefresh(s.name)
+		s.until(t, 3*patience, func(v *clusterview.View) error {
+			if state := s.stackNow(t).StackStatus; state != types.StackStatusUpdateRollbackComplete {
+				return fmt.Errorf("the stack is in the state %s", state)
+			}
+			return v.Settled(3)
+		})
+	})
+}
+
+// losesTwoHosts takes the leader too, so that the survivor can lack the last writes. EC2 still calls
+// both instances running, and nobody types a command that changes anything.
+func (s *shop) losesTwoHosts(t *testing.T) {
+	s.settles(t, patience)
+	dead := []*machine.Machine{s.leader(t), s.follower(t)}
+	safe := len(s.log.Writes())
+	time.Sleep(10 * time.Second) // the guarantees allow the loss of that much
+	s.log.Lap()
+	cut := time.Now()
+	for _, m := range dead {
+		m.PowerCut()
+		cloud.Do(func(c *awsfake.Cloud) { c.FailHealthCheck(m.ID, 24*time.Hour) })
+	}
+	time.Sleep(2 * time.Minute) // until the last statuses of the dead are outdated
+	s.run(t, "", 1, `automatically`, "status", s.name)
+	s.until(t, 3*patience, func(v *clusterview.View) error {
+		for _, m := range dead {
+			if i, _ := v.Instance(m.ID); i.Lifecycle != "" {
+				return fmt.Errorf("%s is %s", m.ID, i.Lifecycle)
+			}
 		}
 		return v.Settled(3)
 	})
+	whole, acked := time.Since(cut), s.log.Progress().Acked
+	s.until(t, patience, func(*clusterview.View) error {
+		if now := s.log.Progress(); now.Acked == acked {
+			return fmt.Errorf("the client does not write: %w", now.Err)
+		}
+		return nil
+	})
+	written, lost := s.log.Lap(), s.lost(t)
+	t.Logf("the client waited for %s, and the cluster was whole after %s; %d of %d writes are lost", written.Lap, whole, len(lost), written.Acked)
+	if len(lost) > 0 && slices.Contains(s.log.Writes()[:safe], lost[0]) {
+		t.Errorf("writes from more than 10 s before the failure are lost: %v", lost)
+	}
+	s.intact(t)
+	s.run(t, "", 0, "", "events", s.name)
 }
 
 func (l *laptop) stackNow(t *testing.T) *types.Stack {
@@ -132,13 +279,12 @@ func (l *laptop) stackNow(t *testing.T) *types.Stack {
 	return &out.Stacks[0]
 }
 
-// deploysUntilLaunchFails sets a flag of etcd as aws cloudformation deploy does, without any check. The
-// first new instance must give up while all old members serve.
-func (l *laptop) deploysUntilLaunchFails(t *testing.T, flag string) {
+// deploy changes the parameter Settings as aws cloudformation deploy does, without any check.
+func (l *laptop) deploy(t *testing.T, settings string) {
 	t.Helper()
-	old, client := servingURLs(l.settles(t, patience)), cfn.NewFromConfig(cloud.AWS(region))
+	client := cfn.NewFromConfig(cloud.AWS(region))
 	parameters := l.stackNow(t).Parameters
-	parameters[slices.IndexFunc(parameters, func(p types.Parameter) bool { return *p.ParameterKey == "Settings" })].ParameterValue = aws.String("ETCD_APPLIANCE_ETCD_ARG=" + flag)
+	parameters[slices.IndexFunc(parameters, func(p types.Parameter) bool { return *p.ParameterKey == "Settings" })].ParameterValue = &settings
 	set, err := client.CreateChangeSet(t.Context(), &cfn.CreateChangeSetInput{
 		StackName: &l.name, ChangeSetName: aws.String("deploy"), UsePreviousTemplate: aws.Bool(true), Parameters: parameters,
 		Capabilities: []types.Capability{types.CapabilityCapabilityIam},
@@ -148,20 +294,5 @@ func (l *laptop) deploysUntilLaunchFails(t *testing.T, flag string) {
 	}
 	if err != nil {
 		t.Fatal(err)
-	}
-	tried := ""
-	now := l.until(t, 2*patience, func(v *clusterview.View) error {
-		for _, i := range v.Instances {
-			if tried == "" && strings.HasPrefix(i.Lifecycle, "Pending") {
-				tried = i.ID
-			}
-		}
-		if i, _ := v.Instance(tried); tried == "" || strings.HasPrefix(i.Lifecycle, "Pending") {
-			return fmt.Errorf("the launch of %q has not ended", tried)
-		}
-		return nil
-	})
-	if got := servingURLs(now); !slices.Equal(got, old) {
-		t.Fatalf("%v are in service, want %v", got, old)
 	}
 }
