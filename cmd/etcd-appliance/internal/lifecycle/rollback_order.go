@@ -57,7 +57,7 @@ func (r *rollback) cancel(ctx context.Context, k *stack, g *group) error {
 	if err == nil {
 		err = r.protect(ctx, g)
 	}
-	if err = r.unlessDenied(err); err != nil {
+	if err = r.unlessDenied(ctx, k, err); err != nil {
 		return err
 	}
 	_, err = cloudformation.NewFromConfig(r.aws).CancelUpdateStack(ctx, &cloudformation.CancelUpdateStackInput{StackName: k.StackId})
@@ -72,12 +72,13 @@ func (r *rollback) cancel(ctx context.Context, k *stack, g *group) error {
 
 // unlessDenied lets a rollback continue without the permissions for the group, because a wrong
 // update that stays is worse.
-func (r *rollback) unlessDenied(err error) error {
+func (r *rollback) unlessDenied(ctx context.Context, k *stack, err error) error {
 	if !hasCode(err, "AccessDenied", "AccessDeniedException") {
 		return err
 	}
 	r.say("warning: the group may terminate a healthy member first: %v", err)
 	r.isDenied = true
+	r.close(ctx, k)
 	return nil
 }
 
@@ -93,7 +94,7 @@ func (r *rollback) step(ctx context.Context, k *stack) error {
 	if m != nil {
 		err = r.act(ctx, m)
 	}
-	return r.unlessDenied(err)
+	return r.unlessDenied(ctx, k, err)
 }
 
 // look returns nil if the refresh has changed while the group was read.

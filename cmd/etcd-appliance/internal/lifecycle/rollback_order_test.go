@@ -202,12 +202,20 @@ func TestRollback_LeavesOperatorsProtectionAlone(t *testing.T) {
 	}
 }
 
-func TestRollback_ContinuesWithoutPermissionToProtect(t *testing.T) {
-	d := newDesk(t)
-	d.running("Tls=off")
+func TestRollback_ContinuesWithoutPermissions(t *testing.T) {
+	d, denied := releasedDesk(t), awsfake.Error("AccessDenied", "no")
+	const warning = "warning: the group may terminate a healthy member first.*rolled back and healthy"
 	d.failNextVersion()
-	d.failing.Store("CreateOrUpdateTags", awsfake.Error("AccessDenied", "no"))
-	d.expect(d.typed("--image=ami-0bad"), "!warning: the group may terminate a healthy member first.*rolled back and healthy")
+	d.failing.Store("CreateOrUpdateTags", denied)
+	d.expect(d.typed("--image=ami-0bad"), "!"+warning)
+
+	// The rollback's refresh must not wait for a protection that no step ends.
+	d.failing.Clear()
+	d.leaveUpdate("Ami=ami-0bad")
+	d.unhealthy.Store(d.group().instancesIn("InService")[0], true)
+	d.awaitStatus(false)
+	d.failing.Store("TerminateInstanceInAutoScalingGroup", denied)
+	d.expect(d.typed("--cancel"), warning)
 }
 
 // In each case the rollback's refresh runs. A letter is an instance: h and u are in service, with a
