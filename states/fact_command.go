@@ -231,9 +231,12 @@ type Compact struct {
 	Why      string
 }
 
-// Defragment makes the own server defragment its database while it serves, which it hardly does meanwhile. It can be
-// repeated.
-type Defragment struct{}
+// Defragment makes a server defragment its database while it serves, which it hardly does meanwhile.
+// It can be repeated.
+type Defragment struct {
+	Member uint64 // 0 for the local server
+	URL    string // the client URL of that member
+}
 
 // Disarm ends an alarm, NOSPACE or CORRUPT. It can be repeated: etcd raises the alarm again if its cause remains.
 type Disarm struct{ Alarm string }
@@ -410,8 +413,13 @@ func (c HoldUpgradeLock) String() string {
 	}
 	return fmt.Sprintf("acquire the upgrade lock for etcd %s to %s", c.Lock.From, c.Lock.Goal())
 }
-func (AdvanceLog) String() string  { return "write no-op entries to trigger a snapshot" }
-func (Defragment) String() string  { return "defragment the database" }
+func (AdvanceLog) String() string { return "write no-op entries to trigger a snapshot" }
+func (c Defragment) String() string {
+	if c.Member != 0 {
+		return fmt.Sprintf("defragment the database of member %x", c.Member)
+	}
+	return "defragment the database"
+}
 func (c Disarm) String() string    { return "disarm the alarm " + c.Alarm }
 func (CompareData) String() string { return "compare the data of the members" }
 func (c CompareCopy) String() string {

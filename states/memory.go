@@ -15,6 +15,8 @@ type memory struct {
 	unjoinable   streak // a launching hook holds an instance that cannot become a voter
 	groupEnding  streak // a terminating hook holds an instance whose cluster ends with the group
 	quorumEnded  streak // the quorum cannot return
+	followerFull streak // a follower could defragment its full database, and does not
+	zoneShared   streak // one availability zone has too many voters, and no instance comes or goes
 	clientsStuck streak // the clients of this member may be better off elsewhere
 
 	departure  departure

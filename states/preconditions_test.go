@@ -71,6 +71,11 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		return unless(alarmedCorrupt(o) && o.Archive.Configured && most <= others, "no alarm, no archive, or a majority agrees")
 	case Defragment, Disarm:
 		disarm, disarms := c.(Disarm)
+		if other, _ := c.(Defragment); other.Member != 0 {
+			m, listed := o.Cluster.Member(other.Member)
+			isFull := listed && m.Health == Yes && !m.Learner && m.Database.Size*10 >= m.Database.Quota*9
+			return unless(s == LeadingHousekeeping && o.Cluster.Local.Alarm == "NOSPACE" && isFull, "there is no alarm, or the member has room")
+		}
 		if disarm.Alarm == "CORRUPT" {
 			right, wrong := countData(o)
 			return unless(alarmedCorrupt(o) && (wrong == 0 || o.Cluster.Upgrade.Lock.Owner != "" && right > wrong), "members have different data")

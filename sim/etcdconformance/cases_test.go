@@ -26,6 +26,7 @@ type testCase struct {
 	name      string
 	from, to  states.MinorVersion
 	snapshots uint64 // --snapshot-count; 0 for the default
+	small     bool   // the quota is so small that fill takes a moment
 	short     bool   // it is the only test of a safety rule, so it runs on the newest server with -short too
 	run       func(s *script)
 	want      string // the transcript; "3.0-3.4: " before a line limits it to these minors

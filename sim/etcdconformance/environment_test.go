@@ -32,5 +32,6 @@ type operator interface {
 	disarm(kind string, member uint64) error
 	setAuth(on bool) error                      // enable or disable authentication
 	downgrade(target states.MinorVersion) error // enable a downgrade
+	fill(member uint64) error                   // fill the databases with old revisions until the alarm NOSPACE, and compact them
 	write(n int) error                          // write n keys
 }

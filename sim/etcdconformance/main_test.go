@@ -84,7 +84,9 @@ func TestReal(t *testing.T) {
 				if c.on(minor) && (!testing.Short() || c.short && minor == newest) {
 					t.Run(c.name, func(t *testing.T) {
 						t.Parallel()
-						if diff := c.diff(t, newReal(t, minor, c.snapshots)); diff != "" {
+						r := newReal(t, minor, c.snapshots)
+						r.small = c.small
+						if diff := c.diff(t, r); diff != "" {
 							t.Error(diff)
 						}
 					})

@@ -85,6 +85,56 @@ var operating = []testCase{
 			write: ok`,
 	},
 	{
+		name: "a full member raises NOSPACE again while it applies writes, and not while it is frozen", from: v34, small: true,
+		run: func(s *script) {
+			s.form(1, 2, 3)
+			leader := s.leader(1, 2, 3)
+			rest := others(leader, 1, 2, 3)
+			full, id := rest[1], s.id(leader, leader)
+			alarmed := func() bool {
+				st, err := s.etcd.Status(s.context(), s.url(leader))
+				return err == nil && len(st.Errors) > 0
+			}
+			s.result("fill", s.operator(full).fill(id))
+			for _, n := range []int{leader, rest[0]} {
+				s.until("it has room", func() bool {
+					err := s.etcd.Defragment(s.context(), s.url(n))
+					st, _ := s.etcd.Status(s.context(), s.url(n))
+					return err == nil && st.Database.Size < 1<<20
+				})
+			}
+			s.note("disarm: %s", outcome(s.etcd.Disarm(s.context(), s.urls(leader), "NOSPACE")))
+			_ = s.operator(leader).write(1) // real etcd accepts this one
+			s.until("it raises the alarm", alarmed)
+
+			s.hang(full, true)
+			s.pass(noticeTime)
+			s.note("disarm: %s", outcome(s.etcd.Disarm(s.context(), s.urls(leader), "NOSPACE")))
+			s.result("write", s.operator(leader).write(1))
+			s.pass(noticeTime)
+			s.note("alarm: %t", alarmed())
+
+			s.hang(full, false)
+			s.until("it raises the alarm without a new write", alarmed)
+			s.note("defragment: %s", outcome(s.etcd.Defragment(s.context(), s.url(full))))
+			s.pass(noticeTime) // it raises the alarm for each write that it has missed
+			s.note("disarm: %s", outcome(s.etcd.Disarm(s.context(), s.urls(leader), "NOSPACE")))
+			s.result("write", s.operator(leader).write(1))
+			s.pass(noticeTime)
+			s.note("alarm: %t", alarmed())
+		},
+		want: `
+			fill: ok
+			disarm: ok
+			disarm: ok
+			write: ok
+			alarm: false
+			defragment: ok
+			disarm: ok
+			write: ok
+			alarm: false`,
+	},
+	{
 		name: "a server reports the size of its database", from: v30,
 		run: func(s *script) {
 			s.form(1)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
@@ -19,6 +20,7 @@ import (
 type realOperator struct {
 	t testing.TB
 	*clientv3.Client
+	value string // of each write
 }
 
 const rootPassword = "secret"
@@ -30,7 +32,10 @@ func (r *real) operator(n int) operator {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { client.Close() })
-	return realOperator{r.t, client}
+	if r.small { // a write must not fit into the file that fill has filled
+		return realOperator{r.t, client, strings.Repeat("x", 500<<10)}
+	}
+	return realOperator{r.t, client, "value"}
 }
 
 func (o realOperator) context() context.Context {
@@ -76,9 +81,36 @@ func (o realOperator) downgrade(target states.MinorVersion) error {
 	return err
 }
 
+// smallQuota is that of a [testCase] that is small.
+const smallQuota = 8 << 20
+
+// fill continues until the file of its own server is full. Another one, with more free pages, can
+// raise the alarm first.
+func (o realOperator) fill(uint64) error {
+	const size = 100 << 10
+	for {
+		_, err := o.Put(o.context(), "key", strings.Repeat("x", size))
+		if errors.Is(err, rpctypes.ErrNoSpace) {
+			if own, err := o.Status(o.context(), o.Endpoints()[0]); err == nil && own.DbSize+size >= smallQuota {
+				break
+			}
+			_, err = o.AlarmDisarm(o.context(), &clientv3.AlarmMember{})
+		}
+		if err != nil {
+			return err
+		}
+		time.Sleep(20 * time.Millisecond) // the file grows only when etcd commits, every 100 ms
+	}
+	deleted, err := o.Delete(o.context(), "key")
+	if err == nil {
+		_, err = o.Compact(o.context(), deleted.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	return err
+}
+
 func (o realOperator) write(n int) error {
 	for range n {
-		if _, err := o.Put(o.context(), "key", "value"); err != nil {
+		if _, err := o.Put(o.context(), "key", o.value); err != nil {
 			return err
 		}
 	}
@@ -122,6 +154,11 @@ func (o fakeOperator) downgrade(target states.MinorVersion) error {
 	if !o.cluster().Downgrade(target) {
 		return errors.New("invalid downgrade target version")
 	}
+	return nil
+}
+
+func (o fakeOperator) fill(member uint64) error {
+	o.cluster().Fill(member, false)
 	return nil
 }
 

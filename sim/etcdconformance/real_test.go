@@ -37,6 +37,7 @@ type real struct {
 	nodes     map[int]*realNode
 	servers   string
 	snapshots uint64 // --snapshot-count; 0 for the default of the daemon
+	small     bool   // see [testCase]
 }
 
 type realNode struct {
@@ -98,12 +99,15 @@ func (r *real) open(n *realNode) {
 	}
 }
 
-// extra disables fsync if the server supports that.
-func (r *real) extra() []string {
-	if r.runs.Less(v35) {
-		return nil
+// extra sets the quota, and disables fsync if the server supports that.
+func (r *real) extra() (args []string) {
+	if r.small {
+		args = append(args, fmt.Sprint("--quota-backend-bytes=", smallQuota))
 	}
-	return []string{"--unsafe-no-fsync"}
+	if !r.runs.Less(v35) {
+		args = append(args, "--unsafe-no-fsync")
+	}
+	return args
 }
 
 func (r *real) process(n int) effects.Process { return reapedProcess{r.node(n).process} }

@@ -35,7 +35,7 @@ func (p *process) database() (d states.Database) {
 }
 
 // Fill makes the databases reach their quota, with data that clients need or with old revisions, and raises the alarm NOSPACE for a member. With
-// old revisions, it ends when each member has defragmented its database, and the alarm is disarmed.
+// old revisions, it ends when each member that applies writes has defragmented its database, and the alarm is disarmed.
 func (c *Cluster) Fill(member uint64, needed bool) {
 	c.Raise(NoSpace, member)
 	c.filled, c.freedAt = needed, 0
@@ -45,13 +45,25 @@ func (c *Cluster) Fill(member uint64, needed bool) {
 }
 
 // isFull reports whether the next write raises the alarm NOSPACE again.
-func (c *Cluster) isFull() bool {
+func (c *Cluster) isFull() bool { return c.filled || c.bloatedMember() != nil }
+
+// bloatedMember returns a server that applies writes to a full database; nil if there is none. Each
+// checks only its own quota (server/etcdserver/apply/quota.go), so one that applies nothing raises no alarm.
+func (c *Cluster) bloatedMember() *process {
 	for _, p := range c.procs {
-		if p.disk.bloated {
-			return true
+		if p.disk.bloated && p.synced && p.works() && !p.lags {
+			return p
 		}
 	}
-	return c.filled
+	return nil
+}
+
+// checkQuotas raises the alarm for a member that has returned with a full database. A real one does
+// that when it applies the first write that it has missed, so this does not wait for a new one.
+func (c *Cluster) checkQuotas() {
+	if p := c.bloatedMember(); p != nil && c.writable && !c.Alarmed(NoSpace) {
+		c.Raise(NoSpace, p.disk.member)
+	}
 }
 
 // Defragment frees what old revisions have taken.

@@ -18,6 +18,7 @@ func (c *Cluster) settle(now time.Time) bool {
 	changed = c.compareData(now) || changed
 	changed = c.replay() || changed
 	changed = c.expel() || changed
+	c.checkQuotas()
 	for _, f := range c.forks {
 		changed = f.settle(now) || changed
 	}
@@ -47,6 +48,9 @@ func (c *Cluster) lead(now time.Time) bool {
 	c.elect(candidate, now)
 	return true
 }
+
+// Term returns the raft term, which each new leader raises.
+func (c *Cluster) Term() uint64 { return c.term }
 
 // stepDown leaves the cluster without a leader.
 func (c *Cluster) stepDown(now time.Time) {

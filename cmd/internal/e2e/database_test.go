@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
@@ -61,6 +64,49 @@ func TestDatabase_RecoversWhenFull(t *testing.T) {
 			}
 			p := application.Progress()
 			t.Logf("none of %d acknowledged writes is lost; the longest time without one was %s", p.Acked, p.Longest)
+		})
+	}
+}
+
+// A member that is frozen applies no writes, so it raises no alarm. One whose daemon is frozen does.
+func TestDatabase_RecoversWhenFullBesideFailure(t *testing.T) {
+	t.Parallel()
+	for _, frozen := range []string{"instance", "daemon"} {
+		t.Run(frozen, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), hang)
+			defer cancel()
+			r, view := rigtest.Start(ctx, t, rig.Options{
+				EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", EtcdArgs: []string{"--quota-backend-bytes=33554432"},
+			}, 3)
+			leader, _ := view.Leader()
+			all := view.InService()
+			follower := all[slices.IndexFunc(all, func(i clusterview.Instance) bool { return i.ID != leader.ID })]
+			pids := []int{r.DaemonPID(follower.ID)}
+			if frozen == "instance" {
+				pids = append(pids, r.EtcdPID(follower.ID))
+			}
+			signal := func(s syscall.Signal) {
+				for _, pid := range pids {
+					if pid <= 0 || syscall.Kill(pid, s) != nil {
+						t.Fatalf("cannot signal process %d of %s", pid, follower.ID)
+					}
+				}
+			}
+			signal(syscall.SIGSTOP)
+			f := fill(ctx, r)
+			for range 2 {
+				select {
+				case took := <-f.recovered:
+					t.Logf("the database was full, and etcd accepted writes again after %s", took)
+				case <-ctx.Done():
+					t.Error("the database was not full twice, or etcd did not accept writes again")
+				}
+			}
+			f.stop()
+			signal(syscall.SIGCONT)
+			if _, err := r.WaitHealthy(ctx, 3); err != nil {
+				t.Fatal(err)
+			}
 		})
 	}
 }
