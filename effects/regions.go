@@ -22,6 +22,7 @@ import (
 type regionSeen struct {
 	at        time.Time // when it was asked
 	desired   int
+	zones     int // availability zones of the group
 	instances []states.Instance
 	unread    error // EC2 has not described all instances: some may be as they were, or missing
 	pages     int   // of DescribeInstances
@@ -124,7 +125,7 @@ func (q *groupQuery) askOtherRegions(ctx context.Context) {
 // readInstances reads the instances of a group, and those that the members are known by. before are
 // those of the last answer.
 func (q *groupQuery) readInstances(ctx context.Context, r *Region, group *asgtypes.AutoScalingGroup, before []states.Instance) (regionSeen, error) {
-	seen := regionSeen{at: q.at, desired: int(aws.ToInt32(group.DesiredCapacity))}
+	seen := regionSeen{at: q.at, desired: int(aws.ToInt32(group.DesiredCapacity)), zones: len(group.AvailabilityZones)}
 	ids, addresses := idsOf(group, q.keys), addressesOf(q.keys)
 	described, err := q.describeAll(ctx, r, ids, addresses, &seen.pages)
 	if err == nil {
@@ -252,6 +253,9 @@ func mergeRegions(seen []regionSeen) states.Group {
 			g.At = r.at
 		}
 		g.Desired += r.desired
+		if r.zones > 0 {
+			g.PerZone = max(g.PerZone, (r.desired+r.zones-1)/r.zones)
+		}
 		g.Instances = append(g.Instances, r.instances...)
 	}
 	// A region whose EC2 fails also has entries for the members of the others; see [keepUnread].

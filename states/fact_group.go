@@ -24,7 +24,7 @@ type Instance struct {
 	ID               string
 	Address          string // IPv4 address, the private one unless [Config.Public]; empty when EC2 shows none (terminated)
 	DNSName          string // for Address; empty if the VPC assigns none
-	AvailabilityZone string // for display only
+	AvailabilityZone string
 	State            InstanceState
 	InGroup          bool // listed by the auto-scaling group and not leaving it
 	Unhealthy        bool // the auto-scaling group has marked it so, and will replace it
@@ -75,12 +75,14 @@ type Absence struct {
 // Group is the auto-scaling group. If the cluster spans regions, it combines the groups of all of
 // them.
 type Group struct {
-	Known     Fact
-	At        time.Time // when the read of these facts began; with several regions, the oldest of them, and zero while one region has never answered
-	Silent    []string  // regions that did not answer the last request: their facts are older, or missing
-	Detached  bool      // this instance is in no group, so the daemon cannot find one to read
-	Down      []string  // if Detached, and while the local server does not serve: the members' instances that are stopped or terminated
-	Desired   int
+	Known    Fact
+	At       time.Time // when the read of these facts began; with several regions, the oldest of them, and zero while one region has never answered
+	Silent   []string  // regions that did not answer the last request: their facts are older, or missing
+	Detached bool      // this instance is in no group, so the daemon cannot find one to read
+	Down     []string  // if Detached, and while the local server does not serve: the members' instances that are stopped or terminated
+	Desired  int
+	// PerZone is the most instances in one availability zone if they are spread evenly; 0 if unknown.
+	PerZone   int
 	Instances []Instance // by ID: the instances of the group, and those of all members that EC2 still lists
 	Absent    []Absence  // by key
 	Hook      Hook       // the lifecycle hook that holds this instance

@@ -127,6 +127,7 @@ var actions = map[Code][]Action{
 	UpgradeFailed:        {Investigate},
 	UpgradeLockHeld:      {Unlock},
 	UpgradeSlow:          {Investigate},
+	VotersShareZone:      {Replace},
 	WaitingForFiles:      {Correct},
 	WarmPoolReuse:        {Correct},
 	ZoneFailing:          {Correct},

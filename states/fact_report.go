@@ -63,6 +63,7 @@ const (
 	UpgradeFailed       Code = "upgrade_failed"
 	UpgradeLockHeld     Code = "upgrade_lock_held"
 	UpgradeSlow         Code = "upgrade_slow"
+	VotersShareZone     Code = "voters_share_zone"
 	WarmPoolReuse       Code = "warm_pool_reuse"
 )
 
@@ -103,7 +104,7 @@ func Codes() []Code {
 		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, HookFailing, HookMissing, InstanceWarned,
 		JoinBlocked, JoinSlow, LaunchFailing, MemberIsolated, MemberSurplus, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
 		RestartBlocked, RestoreFailed, SecurityGroupFailing, SettingsRefused, TagInvalid, TerminationUnsafe, AllLost, TwoClusters, UpgradeBlocked, UpgradeFailed, UpgradeLockHeld, UpgradeSlow,
-		WaitingForFiles, WarmPoolReuse, ZoneFailing,
+		VotersShareZone, WaitingForFiles, WarmPoolReuse, ZoneFailing,
 	}
 }
 

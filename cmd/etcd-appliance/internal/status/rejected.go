@@ -33,8 +33,10 @@ func (v *Survey) notices() (list []string) {
 			list = append(list, fmt.Sprintf("the client at %s could not connect to %s %s ago: %s", r.From, s.Instance, ago(s.At, r.At), r.Why))
 		}
 	}
-	if text := v.migrationNotice(); text != "" {
-		list = append(list, text)
+	for _, text := range []string{v.migrationNotice(), v.zoneNotice()} {
+		if text != "" {
+			list = append(list, text)
+		}
 	}
 	return list
 }

@@ -258,6 +258,9 @@ func (v *Survey) judge() {
 }
 
 func (v *Survey) add(p problem) {
+	if p.Code == states.VotersShareZone { // see zoneNotice
+		return
+	}
 	if p.Code == states.QuorumLost && v.clients().refutesLoss() || slices.Contains(v.Problems, p.String()) {
 		return
 	}
