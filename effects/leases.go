@@ -24,10 +24,20 @@ const daemonLeaseTTL = time.Hour
 // daemonLease returns the ID of the lease of a member's daemon. It must be positive.
 func daemonLease(member uint64) int64 { return int64(member >> 1) } //nolint:gosec // it has 63 bits
 
+// cutOffLease returns the ID of the lease that a leader renews while it cannot reach the archive.
+func cutOffLease(member uint64) int64 { return daemonLease(member) ^ 1<<62 }
+
+// cutOffTTL outlasts a probe, and the time until a follower reads the lease.
+const cutOffTTL = 2 * states.RenewEvery
+
 // refreshLeases runs only where the leadership can be moved.
 func (e *Effects) refreshLeases() {
 	if f := &e.facts; e.Leases != nil && f.Local().Serves() && f.Process.Minor.MovesLeader() {
-		e.refresh(&e.leases, states.RenewEvery)
+		every := states.RenewEvery
+		if f.ArchiveAccess.Works != states.Unknown {
+			every = states.ProbeReadEvery
+		}
+		e.refresh(&e.leases, every)
 	}
 }
 
@@ -36,6 +46,7 @@ func (e *Effects) askLeases() task {
 	f := &e.facts
 	at, endpoint, own := e.Now(), e.clientURL(f.Self.Address), f.Local().MemberID
 	others := slices.DeleteFunc(slices.Clone(f.Cluster.Members), func(m states.Member) bool { return m.ID == own || m.Learner || !m.Ours() })
+	exchange := e.askCutOff(endpoint)
 	return func(ctx context.Context) (func(), error) {
 		err := e.Leases.Renew(ctx, endpoint, daemonLease(own), daemonLeaseTTL)
 		renewed := map[uint64]time.Time{}
@@ -46,11 +57,36 @@ func (e *Effects) askLeases() task {
 				renewed[others[i].ID] = at.Add(-age)
 			}
 		}
+		var cutOff states.DaemonLease
+		if err == nil {
+			cutOff = exchange(ctx)
+		}
 		return func() {
 			if err == nil { // the source "etcd" reports the cause, and old leases prove nothing
 				e.setLeases(at, others, renewed)
+				e.facts.DaemonLeases.CutOff = cutOff
 			}
 		}, nil
+	}
+}
+
+// askCutOff returns the request with which a leader shows that it cannot reach the archive, or a
+// follower reads that. If it fails, the leadership stays where it is until the next one.
+func (e *Effects) askCutOff(endpoint string) func(context.Context) states.DaemonLease {
+	f := &e.facts
+	at, leader, shows := e.Now(), f.Local().Leader, f.CannotArchive()
+	reads := f.Archive.Configured && leader != f.Local().MemberID
+	return func(ctx context.Context) (sign states.DaemonLease) {
+		if shows {
+			_ = e.Leases.Renew(ctx, endpoint, cutOffLease(leader), cutOffTTL)
+		}
+		if !reads {
+			return sign
+		}
+		if age, exists, err := e.Leases.Age(ctx, endpoint, cutOffLease(leader)); err == nil && exists {
+			sign = states.DaemonLease{Member: leader, Last: at.Add(-age)}
+		}
+		return sign
 	}
 }
 

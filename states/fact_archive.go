@@ -6,6 +6,7 @@ import "time"
 // moment there may be two, which do not damage each other (docs/dev/archive-format.md).
 type Archive struct {
 	Configured bool
+	Interval   time.Duration // for which a change waits before it is written
 	Running    bool
 	Started    time.Time
 	Revision   int64     // the newest that is in the archive

@@ -6,6 +6,8 @@ import "time"
 type DaemonLeases struct {
 	At time.Time     // when this daemon last renewed its own lease and read the others; zero if never
 	Of []DaemonLease // by member; it lacks daemons of earlier releases, which have no lease
+	// CutOff is the leader's last sign that it cannot reach the archive; zero if there is none.
+	CutOff DaemonLease
 }
 
 // DaemonLease is the last sign of life of a member's daemon.

@@ -115,6 +115,28 @@ func TestHousekeeping_WithdrawsMemberThatAcceptsNoClients(t *testing.T) {
 	}
 }
 
+func TestTakeover_NeedsProofThatOnlyTheLeaderCannotArchive(t *testing.T) {
+	ago := func(seconds int) time.Time { return epoch.Add(-time.Duration(seconds) * time.Second) }
+	for name, c := range map[string]struct {
+		sign   DaemonLease
+		access ArchiveAccess
+		takes  bool
+	}{
+		"it fails while this instance succeeds": {DaemonLease{0xa1, ago(3)}, ArchiveAccess{Yes, ago(1), ago(15)}, true},
+		"S3 has just returned for all":          {DaemonLease{0xa1, ago(8)}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
+		"S3 may just have failed for all":       {DaemonLease{0xa1, ago(1)}, ArchiveAccess{Yes, ago(3), ago(15)}, false},
+		"this instance fails too":               {DaemonLease{0xa1, ago(3)}, ArchiveAccess{No, ago(1), ago(15)}, false},
+		"the sign is an earlier leader's":       {DaemonLease{0xc3, ago(3)}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
+		"the leader shows nothing":              {DaemonLease{}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
+	} {
+		d := leader(t, "daemon i-b of releaseetcd wants 3.7 has 3.7", "state Running", "local i-b leader i-a for 1h")
+		d.o.DaemonLeases, d.o.ArchiveAccess = DaemonLeases{At: epoch, CutOff: c.sign}, c.access
+		if got := d.decide(t); contains[MoveLeader](got) != c.takes {
+			t.Errorf("%s: commands %v", name, got.Commands)
+		}
+	}
+}
+
 func TestTakeover_NeedsProofThatLeadersDaemonIsSilent(t *testing.T) {
 	for name, c := range map[string]struct {
 		of          []DaemonLease

@@ -31,6 +31,7 @@ var conditions = map[string]condition{
 	"same members":   func(p *player) bool { return slices.Equal(p.members, p.memberIDs()) }, // as when the cluster was first whole, or last stabilized
 	"published":      (*player).published,                                                    // DNS lists a voter that runs
 	"no instances":   func(p *player) bool { return len(p.world.Running()) == 0 },
+	"archived":       func(p *player) bool { return p.checks.ArchiveLag() <= 10*time.Second }, // all but the last 10 s
 	"excused":        func(p *player) bool { return p.excused != "" },
 	"claim pending":  func(p *player) bool { return strings.HasPrefix(p.claim(), "pending") },
 	"claim formed":   func(p *player) bool { return strings.HasPrefix(p.claim(), "formed") },
@@ -42,7 +43,7 @@ var conditions = map[string]condition{
 
 // parseCondition reads one of conditions, or
 //
-//	not CONDITION | members 3 | version 3.7 | d is Joining | d is learner | d is leader | d runs 3.7 | d has no etcd | d sheds |
+//	not CONDITION | members 3 | leaders 2 (since it was first whole) | version 3.7 | d is Joining | d is learner | d is leader | d runs 3.7 | d has no etcd | d sheds |
 //	d is withdrawn | logged TOTAL LOSS
 func parseCondition(words []string) (condition, error) {
 	if c := conditions[strings.Join(words, " ")]; c != nil {
@@ -55,6 +56,9 @@ func parseCondition(words []string) (condition, error) {
 	case len(words) == 2 && words[0] == "members":
 		n, err := strconv.Atoi(words[1])
 		return func(p *player) bool { return len(p.memberIDs()) == n }, err
+	case len(words) == 2 && words[0] == "leaders":
+		n, err := strconv.ParseUint(words[1], 10, 64)
+		return func(p *player) bool { c := p.world.Served(); return c != nil && c.Term()-p.term+1 == n }, err
 	case len(words) == 2 && words[0] == "version":
 		return func(p *player) bool { c := p.world.Served(); return c != nil && c.Version().String() == words[1] }, nil
 	case len(words) > 1 && words[0] == "logged":
@@ -149,7 +153,7 @@ func (p *player) waitWhole(limit time.Duration) error {
 		pending := p.checks.Pending()
 		if pending == "" {
 			if p.members == nil {
-				p.members = p.memberIDs()
+				p.members, p.term = p.memberIDs(), w.Served().Term()
 			}
 			return nil
 		}

@@ -20,6 +20,7 @@ type player struct {
 	faults  *fault.Injector
 	checks  *check.Checker
 	members []uint64 // IDs when the cluster was first whole, or last stabilized
+	term    uint64   // of raft, when the cluster was first whole
 	took    time.Duration
 	excused string
 	export  awsfake.RecordSet // the claim, as it was exported
@@ -150,6 +151,8 @@ func init() {
 		"restore-disk": toEach(switched(fault.StallDisk, false)), // restore-disk leader
 		"slow-disk":    toEach(switched(fault.SlowDisk, true)),   // slow-disk leader: writes take 50 ms instead of 1 ms
 		"fast-disk":    toEach(switched(fault.SlowDisk, false)),  // fast-disk a
+		"cut-from-aws": toEach(refused("")),                      // cut-from-aws a: AWS responds to none of its calls, until outage end
+		"deny-puts":    toEach(refused("PutObject")),             // deny-puts all: it can read the archive and not write it, until outage end
 		"partition":    readPartition,                            // partition a: from all others | partition a from b c
 		"heal":         alone((*player).heal),                    // heal: ends all partitions
 		"outage":       readOutage,                               // outage begin | outage begin route53 (or another service) | outage begin eu-west-1 | outage end

@@ -307,6 +307,18 @@ func readOutage(words []string) (step, error) {
 	return nil, fmt.Errorf("want: outage begin, outage begin route53, outage begin eu-west-1, outage end")
 }
 
+// refused makes AWS deny an instance one action, or respond to none of its calls.
+func refused(action string) func(*player, *world.Node) error {
+	return func(p *player, n *world.Node) error {
+		refusal := awsfake.AccessDenied
+		if action == "" {
+			refusal = awsfake.Silence
+		}
+		p.world.Cloud.Refuse(refusal, awsfake.Who{Caller: n.ID, Action: action}, time.Duration(never))
+		return nil
+	}
+}
+
 func (p *player) deleteData() error {
 	if c := p.world.Served(); c == nil || !c.DeleteData() {
 		return fmt.Errorf("the cluster refuses the delete")
