@@ -117,12 +117,8 @@ func AllClusters(ctx context.Context, store Store) (list, bare []uint64, err err
 		}
 		list = append(list, id)
 	}
-	for _, folder := range folders {
-		id, err := parseCluster(folder)
-		if err != nil {
-			return nil, nil, err
-		}
-		if !slices.Contains(list, id) && !slices.Contains(bare, id) {
+	for _, folder := range folders { // readers ignore one that is not named after a cluster
+		if id, err := parseCluster(folder); err == nil && !slices.Contains(list, id) && !slices.Contains(bare, id) {
 			bare = append(bare, id)
 		}
 	}
