@@ -66,6 +66,11 @@ func (c *client) resolve() string {
 			open = slices.DeleteFunc(slices.Clone(r.Values), func(a string) bool { err, _ := c.probe(a); return err != nil })
 		}
 	}
+	for _, old := range c.world.External { // docs/migrate.md: clients keep the old endpoints until the migration ends
+		if err, _ := c.probe(old.Address); err == nil && c.world.IsMigrating() {
+			open = append(open, old.Address)
+		}
+	}
 	if len(open) == 0 {
 		return ""
 	}

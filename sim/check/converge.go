@@ -234,6 +234,18 @@ func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
 }
 
 func (c *Checker) beyondRecovery() (*excuse, string) {
+	switch {
+	case c.world.Plan.Tier != plan.Guarantees:
+		return c.beyondSettings()
+	case c.isLostToDamage():
+		return awaitsOperator, "corrupt data has taken the quorum for good"
+	}
+	return nil, ""
+}
+
+// beyondSettings is beyondRecovery outside the first tier, where no page states the limits, and they
+// depend on the settings of the run.
+func (c *Checker) beyondSettings() (*excuse, string) {
 	w := c.world
 	cluster := w.Served()
 	if cluster == nil {

@@ -81,12 +81,11 @@ var (
 	sameOnBothSides        = newExcuse("A1", "the archive continues in another history that has exactly the same events up to there")
 	forcedNeverServed      = newExcuse("S7", "the address belongs to a voter of the original history, and the forced one has never served")
 	undescribed            = newException("L8", "EC2 does not tell the daemon that the silent members are terminated", "keeps resetting")
-	archiveUnreachable     = newException("G1, G3", "the leader cannot reach S3", "While the leader cannot reach S3")
-	awaitsOperator         = newException("G2, L1", "the daemons cannot repair the cluster, and wait for an operator to follow a report", "wait for you")
+	archiveUnreachable     = newException("G1, G3", "S3 fails for every member", "While S3 fails")
+	awaitsOperator         = newException("G2, L1", "the daemons wait for an operator to follow a report; in the first tier only if corrupt data has taken the quorum for good", "wait for you")
 	launchHeld             = newException("G2", "no daemon runs that could abandon the launch of a terminated instance", "the launching hook's 15 minutes")
 	failsDuringRollout     = newException("G2", "a failure takes the quorum while a refresh has four voters, or an upgrade restarts one", "while an upgrade restarts")
 	notShed                = newException("G2", "the client's member is cut off, and has no daemon that could shed it", "until that daemon returns")
-	sharedZone             = newException("G2", "the failed availability zone has so many voters that the others are no quorum", "share an availability zone")
 )
 
 // hasRemedy reports whether an operator who follows the reports must repair the cluster.

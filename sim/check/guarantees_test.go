@@ -47,8 +47,8 @@ func TestLimits_AreThoseOfTheGuarantees(t *testing.T) {
 	}
 	crash, _ := guarantee.RowOf("etcd crash")
 	outage, _ := guarantee.RowOf("aws outage")
-	for _, second := range []*guarantee.Row{crash, outage} {
-		name, l := guarantee.Of(crash, second)
+	for _, takesQuorum := range []bool{true, false} {
+		name, l := guarantee.Of([]*guarantee.Row{crash, outage}, takesQuorum, false)
 		limits[name] = l
 	}
 	for name, want := range limits {

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -10,10 +11,14 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // longRun is the part of the runs that have the time for a partition of hours.
 const longRun = 0.02
+
+// migrates is the part of the runs that begin with a migration.
+const migrates = 0.1
 
 // drawGuarantees draws a plan of the first tier. It has no rates: [Injector.strikeWhenWhole] draws its faults.
 func drawGuarantees(seed uint64) plan.Plan {
@@ -30,6 +35,9 @@ func drawGuarantees(seed uint64) plan.Plan {
 	if s.Chance(0.5) {
 		p.Newer = p.Chaos + plan.Span(1000*time.Hour) // until the fault "upgrade"
 	}
+	if s.Chance(migrates) {
+		p.External, p.Finish = 3, plan.Span(s.Between(2*time.Minute, 6*time.Minute))
+	}
 	return p
 }
 
@@ -43,7 +51,7 @@ func (f *Injector) strikeWhenWhole(s *plan.Random) {
 		}
 		if w.History.IsSettled {
 			first := f.strikeRow(s)
-			if s.Chance(0.5) {
+			if s.Chance(0.5) && !f.mayMigrate() { // a migration is the first of two failures
 				w.At(overlap(s, &first), func() {
 					if f.active && f.last() == first {
 						f.strikeRow(s)
@@ -76,8 +84,11 @@ func (f *Injector) strikeRow(s *plan.Random) plan.Fault {
 	how := row.Faults[s.Below(len(row.Faults))]
 	e, c := plan.Fault{Kind: how.Kind}, byName[how.Kind]
 	n := f.someNode(s)
-	if n == nil {
+	if n == nil || c == nil || f.mayMigrate() && !guarantee.HoldsInMigration(row) {
 		return f.last()
+	}
+	if row.Takes == guarantee.Archiver {
+		n = cmp.Or(f.leader(), n)
 	}
 	if strikesNode(e.Kind) {
 		e.Node = n.Number
@@ -96,6 +107,19 @@ func (f *Injector) strikeRow(s *plan.Random) plan.Fault {
 	}
 	f.happen(e)
 	return f.last()
+}
+
+// mayMigrate reports whether the cluster or its claim has old members.
+func (f *Injector) mayMigrate() bool { return f.world.IsMigrating() || f.world.ClaimsExternal() }
+
+// leader returns the instance of the leader; nil if there is none.
+func (f *Injector) leader() *world.Node {
+	for _, n := range f.world.Running() {
+		if n.Daemon.Agent != nil && n.Daemon.Agent.State() == states.LeadingHousekeeping {
+			return n
+		}
+	}
+	return nil
 }
 
 // stopDaemon is a crash after which systemd does not start the daemon for a while. Its etcd continues.
@@ -153,6 +177,16 @@ func endMajority(f *Injector, survivor *world.Node, e plan.Fault) {
 	for _, n := range f.world.Running() {
 		if n != survivor {
 			f.endInstance(n)
+		}
+	}
+}
+
+// killMajority cuts the power of all hosts but this one. Their status checks fail.
+func killMajority(f *Injector, survivor *world.Node, e plan.Fault) {
+	f.record(e)
+	for _, n := range f.world.Running() {
+		if n != survivor {
+			HangInstance(n, true)
 		}
 	}
 }

@@ -83,6 +83,8 @@ func init() {
 		{name: Terminate, at: onInstance, does: "the group terminates the instance", share: 0.35, rate: common, draw: keepsData, happen: terminate},
 		{name: "instance ends", at: onInstance, does: "EC2 terminates the instance, without a lifecycle hook", rate: common, draw: keepsData, happen: endOne},
 		{name: "majority ends", at: onInstance, does: "EC2 terminates all other instances", rate: rare, happen: endMajority},
+		{name: "majority dies", at: onInstance, does: "all other hosts die and fail their status checks, and EC2 lists them as running", share: 0.05, rate: rare, happen: killMajority},
+		{name: "all die", at: onGroup, does: "all hosts die and fail their status checks, and EC2 lists them as running", share: 0.02, rate: rare, happen: killMajority},
 		{name: "spot notice", at: onInstance, does: "EC2 interrupts the spot instance after two minutes of notice", share: 0.15, rate: common, draw: keepsData, happen: spotNotice},
 		{name: "warned", at: onInstance, does: "AWS recommends to rebalance the instance, or announces maintenance, which it cancels in the end", share: 0.15, rate: common, most: 30 * time.Minute, draw: oneOf("rebalance", "system-reboot", "instance-retirement"), happen: warn},
 		{name: "reboot", at: onInstance, does: "the instance reboots", share: 0.3, rate: common, happen: reboot},

@@ -24,6 +24,7 @@ type Takes uint8
 const (
 	Nothing  Takes = iota
 	Daemon         // which archives, sheds clients and restarts etcd
+	Archiver       // the leader's way to AWS, so another member must lead
 	Repairs        // an AWS API, without which instances are not replaced
 	Writes         // until every daemon has repaired its database
 	Turns          // one voter after the other, each only while the others are healthy
@@ -37,7 +38,33 @@ type Fault struct {
 	Kind  plan.Kind
 	What  string        // empty: its class draws it
 	Lasts time.Duration // at most; zero: it is over immediately, or ends only with the repair
+	Hits  Hits
+	Harm  Harm
 }
+
+// Hits says which instances a fault takes, if its row takes any.
+type Hits uint8
+
+// In relation to the instance that the fault names.
+const (
+	ItsInstance Hits = iota
+	ItsZone
+	TheOthers
+	All
+)
+
+// Harm is what a fault does to them.
+type Harm uint8
+
+// From the least to the most.
+const (
+	Passes  Harm = iota + 1 // the member continues, or its instance is terminated
+	Corrupt                 // the instance runs on, with data that is unreadable or wrong
+	Dead                    // the host fails its status checks, and EC2 lists it as running
+)
+
+// Migration stands for the migration of a plan with external members. No injector draws it.
+const Migration plan.Kind = "migration"
 
 // Limits are what a failure, or two, may cost.
 type Limits struct {
@@ -55,33 +82,41 @@ const (
 
 const second, minute = time.Second, time.Minute
 
+const deadHostsWait = 7 * minute
+
 // Rows returns the rows that the simulator can play. A lost region is a scenario.
 func Rows() []Row { return rows }
 
 var rows = []Row{
 	{"A daemon crashes", Daemon, []Fault{{Kind: "daemon down", Lasts: 5 * minute}}, Limits{Wait: 2 * second}},
-	{"Upgrade, refresh or migration", Turns, []Fault{{Kind: "upgrade"}, {Kind: "group refresh"}}, Limits{Wait: 2 * second}},
+	{"The leader cannot reach AWS", Archiver, []Fault{{Kind: "cut from aws", Lasts: 10 * minute}}, Limits{Wait: 2 * second}},
+	{"Upgrade, refresh or migration", Turns, []Fault{{Kind: "upgrade"}, {Kind: "group refresh"}, {Kind: Migration}}, Limits{Wait: 2 * second}},
 	{"An update has a wrong setting", Turns, []Fault{{Kind: "wrong setting", Lasts: 10 * minute}}, Limits{Wait: 20 * second}},
 	{"One etcd, instance or availability zone fails", Voter, []Fault{
 		{Kind: "etcd crash"}, {Kind: "daemon restart"}, {Kind: "reboot"}, {Kind: "terminate"}, {Kind: "instance ends"},
-		{Kind: "zone lost", Lasts: 10 * minute},
+		{Kind: "instance hangs", Harm: Dead}, {Kind: "zone lost", Lasts: 10 * minute, Hits: ItsZone},
 	}, Limits{Wait: 20 * second}},
 	{"One member is partitioned or frozen", Voter, []Fault{
-		{Kind: "partition", What: "wholly", Lasts: 10 * minute}, {Kind: "zone isolated", Lasts: 3 * time.Hour},
-		{Kind: "instance freezes", Lasts: 10 * minute}, {Kind: "instance hangs"},
+		{Kind: "partition", What: "wholly", Lasts: 10 * minute}, {Kind: "partition", What: "inbound", Lasts: 10 * minute},
+		{Kind: "partition", What: "outbound", Lasts: 10 * minute}, {Kind: "zone isolated", Lasts: 3 * time.Hour, Hits: ItsZone},
+		{Kind: "instance freezes", Lasts: 10 * minute}, {Kind: "disk stalls", Lasts: 10 * minute},
 	}, Limits{Wait: 20 * second}},
-	{"One member's data is corrupt", Voter, []Fault{{Kind: "corrupt"}, {Kind: "data differs"}}, Limits{Wait: 2 * minute}},
+	{"One member's data is corrupt", Voter, []Fault{{Kind: "corrupt", Harm: Corrupt}, {Kind: "data differs", Harm: Corrupt}}, Limits{Wait: 2 * minute}},
 	{"The database is full", Writes, []Fault{{Kind: "full of history"}}, Limits{Wait: 20 * second}},
 	{"Auto Scaling, EC2, Route53 or S3 APIs fail", Repairs, []Fault{
 		{Kind: "service outage", Lasts: 10 * minute}, {Kind: "aws outage", Lasts: 10 * minute},
+		{Kind: "noisy neighbour", Lasts: 10 * minute},
 	}, Limits{}},
 	{"KMS fails", Repairs, []Fault{{Kind: "kms outage", Lasts: 10 * minute}}, Limits{}},
 	{"A majority is down, with intact disks", Majority, []Fault{
-		{Kind: "quorum lost", Lasts: 10 * minute}, {Kind: "reboot of all"},
+		{Kind: "quorum lost", Lasts: 10 * minute, Hits: All}, {Kind: "reboot of all", Hits: All},
 	}, Limits{Wait: 30 * second, WaitsOut: true}},
-	{"A majority is terminated", Data, []Fault{{Kind: "majority ends"}}, Limits{Wait: 7 * minute, Loss: Lag}},
-	{"All instances are terminated", Data, []Fault{{Kind: "all end"}}, Limits{Wait: 2 * minute, Loss: Lag}},
-	{"The group scales to zero", Data, []Fault{{Kind: "scaled to zero", Lasts: 10 * minute}}, Limits{Wait: 2 * minute, WaitsOut: true}},
+	{"A majority is terminated", Data, []Fault{{Kind: "majority ends", Hits: TheOthers}}, Limits{Wait: minute, Loss: Lag}},
+	{"A majority fails EC2's status checks", Data, []Fault{
+		{Kind: "majority dies", Hits: TheOthers, Harm: Dead}, {Kind: "all die", Hits: All, Harm: Dead},
+	}, Limits{Wait: deadHostsWait, Loss: Lag}},
+	{"All instances are terminated", Data, []Fault{{Kind: "all end", Hits: All}}, Limits{Wait: 2 * minute, Loss: Lag}},
+	{"The group scales to zero", Data, []Fault{{Kind: "scaled to zero", Lasts: 10 * minute, Hits: All}}, Limits{Wait: 2 * minute, WaitsOut: true}},
 	{"Keys are deleted by mistake", Nothing, []Fault{{Kind: "operator's command", What: "revert"}}, Limits{}},
 }
 
@@ -90,6 +125,7 @@ func RowOf(kind plan.Kind) (*Row, Fault) {
 	for i := range rows {
 		for _, f := range rows[i].Faults {
 			if f.Kind == kind {
+				f.Harm = max(f.Harm, Passes)
 				return &rows[i], f
 			}
 		}
@@ -97,7 +133,7 @@ func RowOf(kind plan.Kind) (*Row, Fault) {
 	return nil, Fault{}
 }
 
-// CutsS3 reports whether a fault can keep the leader from archiving.
+// CutsS3 reports whether a fault keeps every member from archiving.
 func CutsS3(f *plan.Fault) bool {
 	return f.Kind == "aws outage" || f.What == "s3"
 }
@@ -108,14 +144,27 @@ const (
 	TakeQuorum = "Two that take the quorum, or stop writes"
 )
 
-// Of returns the name and the limits of two failures at a time.
-func Of(a, b *Row) (string, Limits) {
-	if a.Takes > b.Takes {
-		a, b = b, a
+// Of returns the name and the limits of failures at the same time. One failure takes the quorum
+// too, if it is that of an availability zone with most voters.
+func Of(failures []*Row, takesQuorum, hasDeadHost bool) (string, Limits) {
+	first := failures[0]
+	if len(failures) == 1 && (!takesQuorum || first.Takes >= Majority) {
+		return first.Failure, first.Limits
 	}
-	stopsWrites := a.Takes == Writes || b.Takes == Writes && a.Takes == Daemon
-	if b.Takes >= Majority || a.Takes == Voter || stopsWrites {
-		return TakeQuorum, Limits{Wait: 7 * minute, WaitsOut: true, Loss: LagAfterFailure}
+	var worst time.Duration
+	takes := map[Takes]bool{}
+	for _, r := range failures {
+		worst, takes[r.Takes] = max(worst, r.Wait), true
 	}
-	return KeepQuorum, Limits{Wait: max(a.Wait, b.Wait, 20*second)}
+	switch stopsWrites := takes[Writes] && (takes[Daemon] || takes[Voter]); {
+	case takesQuorum && hasDeadHost:
+		return TakeQuorum, Limits{Wait: deadHostsWait, WaitsOut: true, Loss: LagAfterFailure}
+	case takesQuorum || stopsWrites:
+		return TakeQuorum, Limits{Wait: max(worst, minute), WaitsOut: true, Loss: LagAfterFailure}
+	}
+	return KeepQuorum, Limits{Wait: max(worst, 20*second)}
 }
+
+// HoldsInMigration reports whether the page promises a row during a migration, in which the daemons
+// can neither replace the cluster nor repair the old members.
+func HoldsInMigration(r *Row) bool { return r.Takes <= Repairs || r.Takes == Voter }
