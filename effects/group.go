@@ -110,7 +110,7 @@ func (e *Effects) setGroup(q *groupQuery) {
 	e.facts.Name = q.cluster
 	e.facts.Group = mergeRegions(q.regions)
 	keepLeaving(e.facts.Group.Instances, &before)
-	e.hideAbandoned(e.facts.Group.Instances)
+	e.hideEndedWaits(e.facts.Group.Instances)
 	e.facts.Group.Silent = e.noteSilent()
 	whole := !slices.ContainsFunc(q.regions, func(r regionSeen) bool { return r.failed != nil || r.unread != nil })
 	e.facts.Group.Absent = absences(before.Absent, slices.DeleteFunc(slices.Clone(q.keys), e.isExternal), &e.facts.Group, whole, q.at)
@@ -283,6 +283,8 @@ func (o *Options) instances(asg *asgtypes.AutoScalingGroup, described map[string
 		list[i].InGroup, list[i].Leaving = staysInGroup(in.LifecycleState), strings.HasPrefix(string(in.LifecycleState), "Terminat")
 		list[i].Stranger, list[i].OtherGroup = false, false
 		list[i].Launching = in.LifecycleState == asgtypes.LifecycleStatePendingWait
+		list[i].Terminating = in.LifecycleState == asgtypes.LifecycleStateTerminatingWait
+		list[i].Pending = strings.HasPrefix(string(in.LifecycleState), "Pending")
 		list[i].Unhealthy = strings.EqualFold(aws.ToString(in.HealthStatus), "Unhealthy") // the API spells it both ways
 	}
 	return withZones(list)

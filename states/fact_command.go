@@ -272,9 +272,16 @@ type CompleteHook struct {
 	Why     string
 }
 
-// AbandonLaunch completes the launching hook of another instance, which is terminated, so that the
-// group launches the next one. It succeeds if no hook holds the instance any more.
-type AbandonLaunch struct{ ID string }
+// AbandonLaunch completes the launching hook of another instance, so that the group launches the
+// next one. Without Why, the instance is terminated. It succeeds if no hook holds the instance any more.
+type AbandonLaunch struct{ ID, Why string }
+
+// CompleteHookOf lets any instance of this group continue. It succeeds if no hook holds the instance any more.
+type CompleteHookOf struct {
+	ID   string
+	Hook HookPhase
+	Why  string
+}
 
 // ReplaceInstance marks an instance as unhealthy, so that the group terminates it and launches another. It can be
 // repeated.
@@ -295,7 +302,7 @@ func Commands() []Command {
 		HoldJoinLock{}, ReleaseJoinLock{}, AddMember{}, UpdateMember{}, PromoteMember{}, RemoveMember{}, MoveLeader{}, HoldUpgradeLock{}, ReleaseUpgradeLock{}, HaltUpgrade{}, StopForUpgrade{}, AdvanceLog{}, Compact{}, Defragment{}, Disarm{}, CompareData{}, RecordHistory{},
 		RecordMigration{},
 		CreateClaim{}, UpdateClaim{}, PublishDNS{},
-		HookHeartbeat{}, CompleteHook{}, AbandonLaunch{}, ReplaceInstance{},
+		HookHeartbeat{}, CompleteHook{}, CompleteHookOf{}, AbandonLaunch{}, ReplaceInstance{},
 		AuthorizePeers{}, RevokePeers{},
 	}
 }
@@ -344,6 +351,7 @@ func (PublishDNS) Lane() Lane  { return LaneAWS }
 
 func (HookHeartbeat) Lane() Lane   { return LaneGroup }
 func (CompleteHook) Lane() Lane    { return LaneGroup }
+func (CompleteHookOf) Lane() Lane  { return LaneGroup }
 func (AbandonLaunch) Lane() Lane   { return LaneGroup }
 func (ReplaceInstance) Lane() Lane { return LaneGroup }
 
@@ -503,7 +511,16 @@ func describeRecords(records []Record) string {
 
 func (c ReplaceInstance) String() string { return "replace instance " + c.ID + ": " + c.Why }
 
-func (c AbandonLaunch) String() string { return "end the launch of " + c.ID + ": instance terminated" }
+func (c AbandonLaunch) String() string {
+	if c.Why != "" {
+		return "abandon the launch of " + c.ID + ": " + c.Why
+	}
+	return "end the launch of " + c.ID + ": instance terminated"
+}
+
+func (c CompleteHookOf) String() string {
+	return "complete " + c.Hook.String() + " of " + c.ID + ": " + c.Why
+}
 
 func (c HookHeartbeat) String() string { return "extend " + c.Hook.String() }
 func (c CompleteHook) String() string {

@@ -29,7 +29,9 @@ type Instance struct {
 	InGroup          bool // listed by the auto-scaling group and not leaving it
 	Unhealthy        bool // the auto-scaling group has marked it so, and will replace it
 	Leaving          bool // the auto-scaling group is terminating it
-	Launching        bool // a launching hook holds it, and this daemon has not abandoned that launch
+	Pending          bool // the auto-scaling group has not put it in service yet
+	Launching        bool // a launching hook holds it, and this daemon has not ended that wait
+	Terminating      bool // a terminating hook holds it, and this daemon has not ended that wait
 	// Stranger is set if the instance never belonged to the auto-scaling group, or was detached. It
 	// may have the address of a terminated member.
 	Stranger    bool

@@ -41,6 +41,7 @@ const (
 	EtcdNotInstalled    Code = "etcd_not_installed"
 	ForeignData         Code = "foreign_data"
 	HookMissing         Code = "hook_missing"
+	InstanceUnreachable Code = "instance_unreachable"
 	InstanceWarned      Code = "instance_warned"
 	JoinBlocked         Code = "join_blocked"
 	JoinSlow            Code = "join_slow"
@@ -101,7 +102,7 @@ func Silence(instance string) Report {
 func Codes() []Code {
 	return []Code{
 		ArchiveBehind, ArchiveDamaged, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DaemonSilent, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
-		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, HookFailing, HookMissing, InstanceWarned,
+		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, HookFailing, HookMissing, InstanceUnreachable, InstanceWarned,
 		JoinBlocked, JoinSlow, LaunchFailing, MemberIsolated, MemberSurplus, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
 		RestartBlocked, RestoreFailed, SecurityGroupFailing, SettingsRefused, TagInvalid, TerminationUnsafe, AllLost, TwoClusters, UpgradeBlocked, UpgradeFailed, UpgradeLockHeld, UpgradeSlow,
 		VotersShareZone, WaitingForFiles, WarmPoolReuse, ZoneFailing,

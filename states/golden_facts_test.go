@@ -39,7 +39,9 @@ func (d *goldenCase) group(rest string) error {
 			case "unhealthy":
 				in.Unhealthy = true
 			case "launching":
-				in.Launching = true
+				in.Launching, in.Pending = true, true
+			case "held":
+				in.InGroup, in.Leaving, in.Terminating = false, true, true
 			case "older":
 				in.Launched = d.o.Now.Add(-time.Minute)
 			case "stranger":

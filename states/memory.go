@@ -1,6 +1,9 @@
 package states
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // memory is what the rules remember between turns. It is lost when the daemon restarts, so a rule
 // must be safe with the zero value. Only the turn that ends a step changes it.
@@ -17,6 +20,7 @@ type memory struct {
 	quorumEnded  streak // the quorum cannot return
 	followerFull streak // a follower could defragment its full database, and does not
 	zoneShared   streak // one availability zone has too many voters, and no instance comes or goes
+	hostsDead    streak // it cannot return without hosts that fail their status checks
 	clientsStuck streak // the clients of this member may be better off elsewhere
 
 	departure  departure
@@ -39,6 +43,9 @@ func (s *streak) advance(now time.Time, holds bool) {
 		s.since = now
 	}
 }
+
+// began returns since when a condition has held that holds now.
+func (s *streak) began(now time.Time) time.Time { return cmp.Or(s.since, now) }
 
 // hasLasted reports whether the condition holds, and has for at least a duration.
 func (s *streak) hasLasted(now time.Time, d time.Duration) bool {

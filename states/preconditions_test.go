@@ -145,7 +145,10 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		return refusedCompletion(o, s, c)
 	case AbandonLaunch:
 		in, _ := o.Group.Instance(c.ID)
-		return unless(in.Launching && in.State == InstanceTerminated && !in.OtherRegion, "the instance may run, or no hook of this group holds it")
+		fails := s == LeadingHousekeeping && slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Name == c.ID && m.Health == No })
+		return unless(in.Launching && (in.State == InstanceTerminated || fails) && !in.OtherRegion, "the instance may serve, or no hook of this group holds it")
+	case CompleteHookOf:
+		return refusedRelease(o, c)
 	case ReplaceInstance:
 		return refusedReplacement(o, s, c)
 	case AuthorizePeers:
@@ -298,7 +301,7 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 		case terminated:
 		case m.Name == o.Self.ID:
 			mine = m.Applied
-		case m.Learner && !m.Started():
+		case m.Learner && !o.Claim.Record.Has(m.Name):
 		case m.Applied == 0 && isWrittenOff(m.Name):
 		case m.Applied == 0:
 			return "a member may have later changes"
@@ -316,7 +319,8 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 	}
 	for _, in := range o.Group.Instances {
 		answers := slices.ContainsFunc(o.Peers, func(p Peer) bool { return p.InstanceID == in.ID && p.Answers != Unknown })
-		if in.ID != o.Self.ID && in.InGroup && in.State == InstanceRunning && !answers {
+		isLearner := slices.ContainsFunc(o.Cluster.Remaining, func(m Member) bool { return m.Name == in.ID && m.Learner })
+		if in.ID != o.Self.ID && in.InGroup && in.State == InstanceRunning && !answers && !isLearner && !in.Unhealthy && !in.Pending {
 			return "an instance may have a member"
 		}
 	}
@@ -609,6 +613,21 @@ func refusedCompletion(o *Observation, s State, c CompleteHook) string {
 		return unless(isVoter(o) && healthy && o.Cluster.Local.Leader != 0 && o.Cluster.Upgrade.Lock.Owner != o.Self.ID, "not a healthy voter, or upgrading")
 	}
 	return unless(s == Leaving && o.Ending.Terminating == Yes && (o.Process.Running == No || o.Group.Desired == 0), "still in the cluster")
+}
+
+// refusedRelease lets the group terminate voters only while the others are no quorum.
+func refusedRelease(o *Observation, c CompleteHookOf) string {
+	voters, left := 0, 0
+	for _, m := range o.Cluster.Remaining {
+		if in, _ := o.Group.Instance(m.Key()); !m.Learner {
+			if voters++; !in.Unhealthy && o.Group.Terminated(m.Key()) != Yes {
+				left++
+			}
+		}
+	}
+	in, _ := o.Group.Instance(c.ID)
+	isHeld := c.Hook == Launching && in.Launching || c.Hook == Terminating && in.Terminating && in.Unhealthy
+	return unless(isHeld && 2*left <= voters, "no such hook holds the instance, or the quorum may return")
 }
 
 func refusedReplacement(o *Observation, s State, c ReplaceInstance) string {

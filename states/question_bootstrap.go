@@ -45,9 +45,11 @@ func (t *turn) bootstrapDue() (string, bool) {
 		why, _ := t.groupComplete()
 		return "the cluster of the claim has lost all its instances: " + why, false
 	default:
-		return "the cluster of the claim is unreachable: waiting, because its members may still have their data", false
+		return unreachableCluster, false
 	}
 }
+
+const unreachableCluster = "the cluster of the claim is unreachable: waiting, because its members may still have their data"
 
 // zoneLagsClaim reports whether only the claim was read. One in the hosted zone is read together with it.
 func (t *turn) zoneLagsClaim() bool {

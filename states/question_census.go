@@ -10,7 +10,7 @@ type standing uint8
 
 const (
 	terminated standing = iota
-	empty               // its daemon reports an empty disk
+	empty               // its daemon reports an empty disk, or it has never voted
 	ranked              // its server reports how much of the log it has applied
 
 	// These count as empty once no server has responded for [totalLossWait]. If that is wrong, the
@@ -57,20 +57,16 @@ const launchedTogether = 10 * time.Second
 
 func (t *turn) standingOf(id string, listed []Member) standing {
 	in, _ := t.Group.Instance(id)
-	self, _ := t.Group.Instance(t.Self.ID)
-	var m Member
-	if i := slices.IndexFunc(listed, func(m Member) bool { return m.Key() == id }); i >= 0 {
-		m = listed[i]
-	}
+	m := memberOf(listed, id)
 	isMember := m.ID != 0 || t.Claim.Record.Has(id)
 	isRecovery := len(listed) > 0 // the cluster has formed, and its quorum is terminated
 	switch {
 	case t.Group.Terminated(id) == Yes:
 		return terminated
+	case t.hasNeverVoted(id, listed):
+		return empty
 	case m.Applied > 0:
 		return ranked
-	case m.Learner && !m.Started(): // it was only added
-		return empty
 	case t.reportsEmptyDisk(id) && (isRecovery || !t.isFounder(id)):
 		return empty
 	case in.Unhealthy && !isMember:
@@ -83,10 +79,48 @@ func (t *turn) standingOf(id string, listed []Member) standing {
 		return holding
 	case isMember:
 		return missing
-	case in.Up() && !in.Launched.IsZero() && self.Launched.Sub(in.Launched) > launchedTogether:
+	case in.Up() && t.isOlder(&in):
 		return older
 	}
 	return unreported
+}
+
+// memberOf returns the member of an instance; zero if the list has none.
+func memberOf(listed []Member, id string) Member {
+	if i := slices.IndexFunc(listed, func(m Member) bool { return m.Key() == id }); i >= 0 {
+		return listed[i]
+	}
+	return Member{}
+}
+
+// isOlder reports whether an instance was launched before this one, and so may have joined unseen.
+func (t *turn) isOlder(in *Instance) bool {
+	self, _ := t.Group.Instance(t.Self.ID)
+	return !in.Launched.IsZero() && self.Launched.Sub(in.Launched) > launchedTogether
+}
+
+// hasNeverVoted reports whether an instance is a learner or a replacement that has not joined. No
+// write has depended on it, so nothing waits for it, however much it has loaded. If it was promoted at the last moment, or has later writes, it
+// learns from the claim that its cluster was replaced, and keeps and reports its data.
+func (t *turn) hasNeverVoted(id string, listed []Member) bool {
+	in, _ := t.Group.Instance(id)
+	r := &t.Claim.Record
+	m := memberOf(listed, id)
+	if m.ID == 0 {
+		m = memberOf(listed, in.Address) // it has no name before it has started
+	}
+	own := memberOf(t.peer(id).LastMembers, id)
+	switch {
+	case r.Has(id), own.ID != 0 && !own.Learner:
+		return false
+	case m.ID != 0:
+		return m.Learner
+	case r.State != ClaimFormed && !r.restores(): // the founders of a first cluster are all pending
+		return false
+	case own.Learner:
+		return in.Pending
+	}
+	return in.Pending && !t.isOlder(&in) && !slices.Contains(t.Holders.Instances, id)
 }
 
 // reportsEmptyDisk reports whether the daemon of an instance has recently found no data.

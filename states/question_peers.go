@@ -12,7 +12,8 @@ const stalePeers = 3 * time.Second
 // silentPeer names a running instance of the group that has recently neither answered nor refused a
 // connection. An instance that only does not answer may be a member of a cluster to which this one
 // belonged, and beside which it must not form a new one. One that the group has marked unhealthy is
-// given up: it is terminated only after its replacement is in service, which needs a cluster.
+// given up: it is terminated only after its replacement is in service, which needs a cluster. One
+// that has never voted has nothing to wait for.
 func (t *turn) silentPeer() string {
 	if t.Now.Sub(t.Polled) > stalePeers {
 		return "checking the peers"
@@ -24,7 +25,7 @@ func (t *turn) silentPeer() string {
 		if in.Unhealthy && in.Up() && in.ID != t.Self.ID && !asked {
 			return "checking the peers"
 		}
-		if t.mustAnswer(in) && !slices.ContainsFunc(t.Peers, func(p Peer) bool { return p.InstanceID == in.ID && p.Answers != Unknown }) {
+		if t.mustAnswer(in) && t.peer(in.ID).Answers == Unknown && !t.hasNeverVoted(in.ID, t.Cluster.Remaining) {
 			return fmt.Sprintf("waiting for %s to accept or refuse a connection", in.ID)
 		}
 	}
@@ -34,6 +35,26 @@ func (t *turn) silentPeer() string {
 // mustAnswer reports whether an instance is a running peer that the group considers healthy.
 func (t *turn) mustAnswer(in *Instance) bool {
 	return in.InGroup && !in.Unhealthy && in.State == InstanceRunning && in.ID != t.Self.ID
+}
+
+// isInServiceWithoutMember reports whether the group counts an instance that the cluster lacks.
+func (t *turn) isInServiceWithoutMember(in *Instance) bool {
+	return t.mustAnswer(in) && !in.Pending && !t.Cluster.hasAddress(in.Address)
+}
+
+// isUnreachable reports whether such an instance has been silent for longer than it takes to boot.
+func (t *turn) isUnreachable(in *Instance) bool {
+	return t.isInServiceWithoutMember(in) && t.silentFor(in.ID) >= reportAfter
+}
+
+// unreachableReason names such an instance; it is empty if there is none.
+func (t *turn) unreachableReason() string {
+	for i := range t.Group.Instances {
+		if in := &t.Group.Instances[i]; t.isUnreachable(in) {
+			return "waiting for " + in.ID + " to join or to be replaced"
+		}
+	}
+	return ""
 }
 
 // hungPeer returns an instance for which a new cluster waits, and which has been silent for longer
@@ -49,11 +70,23 @@ func (t *turn) hungPeer() string {
 
 // silentFor returns for how long an instance has neither accepted nor refused a connection.
 func (t *turn) silentFor(instance string) time.Duration {
-	i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance && !p.Silent.IsZero() })
-	if i < 0 || t.Now.Sub(t.Polled) > 2*slow {
+	if !t.isSilent(instance) {
 		return 0
 	}
-	return t.Polled.Sub(t.Peers[i].Silent)
+	return t.Polled.Sub(t.peer(instance).Silent)
+}
+
+// isSilent reports whether an instance has neither accepted nor refused a recent connection.
+func (t *turn) isSilent(instance string) bool {
+	return !t.peer(instance).Silent.IsZero() && t.Now.Sub(t.Polled) <= 2*slow
+}
+
+// peer returns the response of an instance; zero if it was not queried.
+func (t *turn) peer(instance string) Peer {
+	if i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance }); i >= 0 {
+		return t.Peers[i]
+	}
+	return Peer{}
 }
 
 // runningClusters returns one answering peer of each cluster with started members, by cluster ID. A
@@ -95,10 +128,10 @@ func (t *turn) unstartedIn(p *Peer) bool {
 	return false
 }
 
-// replacedServer names an instance on which a server of a replaced cluster still answers.
+// replacedServer names an instance on which a voter of a replaced cluster still answers.
 func (t *turn) replacedServer() string {
 	for i := range t.Peers {
-		if p := &t.Peers[i]; t.Claim.Record.replaces(p.ClusterID) {
+		if p := &t.Peers[i]; t.Claim.Record.replaces(p.ClusterID) && !t.hasNeverVoted(p.InstanceID, t.Cluster.Remaining) {
 			return p.InstanceID
 		}
 	}

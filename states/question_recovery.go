@@ -97,9 +97,6 @@ func (t *turn) remnants() (list []Remnant) {
 	isLost := func(id string) bool { return id != t.Self.ID && t.standingOf(id, listed).isLost() }
 	for i := range listed {
 		m := &listed[i]
-		if m.Learner && !m.Started() { // it was only added, and has no data
-			continue
-		}
 		// This instance may have joined again, and its new member may not have received the data yet.
 		isHere := m.Key() == t.Self.ID
 		isFormer := isHere && t.Disk.Member != 0 && m.ID != t.Disk.Member

@@ -12,10 +12,12 @@ import (
 // for every instance that may have data:
 //
 //   - Total loss: no member has data. [Config.OnTotalLoss] says what follows.
-//   - Recovery: so many members are terminated that the others are no quorum. With
-//     [Config.RecoverAfter], the member with the newest data starts the next cluster.
+//   - Recovery: so many voters are terminated that the others are no quorum ([turn.quorumTerminated]).
+//     With [Config.RecoverAfter], the voter with the newest data starts the next cluster.
 //
-// In every other case the daemons wait: only an operator can know whether the members come back.
+// Only a termination is proof. If a majority that is merely unreachable counted as lost, two clusters
+// would serve. So dead hosts are terminated first ([turn.deadMajority]), and in every other case the
+// daemons wait: only an operator can know whether the members come back.
 
 // totalLossWait is how long no server may respond before a silent instance counts as empty. It is
 // several times the longest pause between two starts of a server that keeps crashing.
@@ -37,6 +39,38 @@ func (t *turn) hasLostMembers() bool {
 	return len(members) > 0 && !slices.ContainsFunc(members, mayHaveData)
 }
 
+// hasLostAllVoters is hasLostMembers for an instance that may still see a learner's member list.
+func (t *turn) hasLostAllVoters() bool {
+	isLeft := func(v Voter) bool { return t.Group.Terminated(v.Instance) != Yes }
+	return t.hasLostMembers() && !slices.ContainsFunc(votersIn(t.Cluster.Remaining), isLeft)
+}
+
+// restoreBlocked returns why the loss of all voters is not followed by a restore; empty if it is.
+func (t *turn) restoreBlocked() string {
+	switch c := t.takeCensus(t.Cluster.Remaining); {
+	case !t.restoresAfterLoss():
+		return "no member is left, and --on-total-loss is not restore"
+	case !t.hasCurrentGroup() || len(t.Group.Silent) > 0:
+		return "waiting for current data of the auto-scaling group"
+	case c.isBlocked():
+		return "waiting for " + c.blocker()
+	case !t.hasDiskReports():
+		return "checking the other daemons"
+	}
+	return t.silentPeer()
+}
+
+// outlivesVoters reports whether this learner keeps the new instances from restoring the archive:
+// its server looks like a cluster to join.
+func (t *turn) outlivesVoters() bool {
+	isLearner := memberOf(t.Cluster.Remaining, t.Self.ID).Learner || memberOf(t.Cluster.Remaining, t.Self.Address).Learner
+	isLeft := func(v Voter) bool { return t.Group.Terminated(v.Instance) != Yes }
+	if t.Cluster.Known != No || !isLearner || t.wasVoter() || t.recoveryIsOff() != "" {
+		return false
+	}
+	return t.restoresAfterLoss() && t.hasLostAllVoters() && !slices.ContainsFunc(t.Claim.Record.voters(), isLeft)
+}
+
 // afterTotalLoss reports whether the lost cluster is replaced now, and returns the reason. The
 // claim lacks members that have joined while AWS did not answer, so the census counts the group too.
 func (t *turn) afterTotalLoss() (string, bool) {
@@ -50,7 +84,7 @@ func (t *turn) afterTotalLoss() (string, bool) {
 	case c.isBlocked():
 		return lost + "waiting for " + c.blocker(), false
 	case t.restoresAfterLoss() && waits:
-		return lost + "waiting for a member to come back", false
+		return lost + "restoring the archive unless a member responds within " + t.waitAfterLoss(c).String(), false
 	case t.restoresAfterLoss():
 		return lost + "restoring the cluster from its archive", true
 	case t.neverFormed() && waits:
@@ -93,12 +127,23 @@ func (t *turn) hasAskedDaemons() bool {
 	return t.hasDiskReports() && !t.Holders.At.Before(later(t.entered, t.LastServer))
 }
 
+// recoveryIsOff returns why no daemon replaces this cluster after it has lost its quorum; empty if one would.
+func (t *turn) recoveryIsOff() string {
+	switch {
+	case t.RecoverAfter == 0:
+		return "OnQuorumLoss (--on-quorum-loss) is wait"
+	case t.Claim.Store == ClaimNowhere:
+		return "the cluster has no bootstrap claim"
+	case t.joinsExisting():
+		return "a migration is not finished"
+	}
+	return ""
+}
+
 // mayRecover reports whether this daemon would replace its cluster if the quorum cannot return.
 func (t *turn) mayRecover() bool {
 	switch {
-	case t.RecoverAfter == 0, t.Claim.Store == ClaimNowhere, t.joinsExisting():
-		return false
-	case t.Cluster.Known != No:
+	case t.recoveryIsOff() != "", t.Cluster.Known != No:
 		return false
 	case t.State == Leaving: // if it has the newest data, all other instances wait for it
 		return t.Group.Hook.Holds == Terminating && t.hasTimeToRestore() && t.origin() == continues
@@ -113,15 +158,26 @@ func (t *turn) afterQuorumLoss() (string, bool) {
 	if why := t.recoveryBlocked(c); why != "" {
 		return "not replacing the cluster: " + why, false
 	}
-	wait := t.RecoverAfter
-	if c.isPresumed() {
-		wait = max(wait, totalLossWait)
-	}
-	if !t.quorumEnded.hasLasted(t.Now, wait) {
+	if wait := t.waitBeforeRecovery(c); !t.quorumEnded.hasLasted(t.Now, wait) {
 		left := wait - t.Now.Sub(t.quorumEnded.since).Truncate(time.Minute) // each new reason is logged
 		return countdownBegins + left.String() + countdownEnds, false
 	}
 	return "", true
+}
+
+// waitBeforeRecovery returns how long the quorum must have been terminated. The proof is final, but
+// the member lists that it rests on can be a few seconds old.
+func (t *turn) waitBeforeRecovery(c census) time.Duration {
+	if c.isPresumed() {
+		return max(t.RecoverAfter, totalLossWait)
+	}
+	return t.RecoverAfter
+}
+
+// defersRecovery reports whether another voter has newer data, or wins among equals.
+func (t *turn) defersRecovery() bool {
+	on := PlanRecovery(t.remnants(), "").On.ID
+	return on != "" && on != t.Self.ID
 }
 
 const countdownBegins, countdownEnds = "waiting up to ", " before this instance replaces the cluster"

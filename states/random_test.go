@@ -241,7 +241,7 @@ func (r *generator) addRegions(o *Observation) {
 }
 
 // loseQuorum terminates some members of a cluster, and lets others not answer.
-func (r *generator) loseQuorum(o *Observation) {
+func (r *generator) loseQuorum(o *Observation, hostsDie bool) {
 	o.Process, o.Disk.State, o.Disk.Cluster = Process{Running: Yes, Minor: minor37, Started: r.ago(o.Now)}, DiskMember, 7
 	o.Cluster = Cluster{Known: No, At: o.Now, Lost: r.ago(o.Now), Local: Local{Answers: r.fact(), MemberID: 10, ClusterID: 7}}
 	o.Claim.Known, o.Claim.Exists, o.Claim.Foreign = Yes, pick(r, Yes, Yes, No), ""
@@ -254,8 +254,12 @@ func (r *generator) loseQuorum(o *Observation) {
 		if i > 0 && r.n(3) > 0 {
 			m.Applied, in = 0, Instance{ID: id, State: pick(r, InstanceTerminated, InstanceTerminated, InstanceTerminated, InstanceStopped)}
 		}
-		o.Group.Instances = append(o.Group.Instances, in)
-		o.Peers = append(o.Peers, Peer{InstanceID: id, Address: m.Address, Answers: pick(r, Yes, No, Yes, Yes, Yes, Yes, Yes, Unknown)})
+		peer := Peer{InstanceID: id, Address: m.Address, Answers: pick(r, Yes, No, Yes, Yes, Yes, Yes, Yes, Unknown)}
+		if in.State == InstanceTerminated && hostsDie {
+			in = Instance{ID: id, Address: m.Address, State: InstanceRunning, Unhealthy: true, Leaving: true, Terminating: true}
+			peer.Answers, peer.Silent = Unknown, epoch
+		}
+		o.Group.Instances, o.Peers = append(o.Group.Instances, in), append(o.Peers, peer)
 		if r.n(8) > 0 {
 			o.Cluster.Remaining = append(o.Cluster.Remaining, m)
 		}

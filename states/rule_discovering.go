@@ -74,6 +74,12 @@ func (t *turn) discover() verdict {
 		v.advise(JoinBlocked, text, Remedy{RestoreLatest, t.Self.ID})
 	case t.joinsExisting() && t.Now.Sub(t.entered) > reportAfter:
 		v.report(JoinBlocked, why)
+	case why == unreachableCluster && t.Now.Sub(t.entered) > reportAfter:
+		next, remedy := t.outlook(), t.remedyOfMissingCluster()
+		if next.willAct {
+			remedy = Remedy{Action: Wait}
+		}
+		v.advise(BootstrapBlocked, "the cluster of the claim is unreachable; "+next.text, remedy)
 	case (t.Claim.Exists == Yes || t.lacksClaim()) && t.Now.Sub(t.entered) > reportAfter: // a cluster should exist
 		v.advise(BootstrapBlocked, why, t.remedyOfMissingCluster())
 	case why == t.firstClusterBlocked() && t.hasUnclaimedArchive():

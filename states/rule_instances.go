@@ -21,6 +21,21 @@ func (t *turn) reportLaunches(v *verdict) {
 	}
 }
 
+// reportUnreachable reports instances that fill the group and cannot join, as the abandoned members
+// do after a recovery. The group replaces them only if they fail EC2's status checks.
+func (t *turn) reportUnreachable(v *verdict) {
+	for i := range t.Group.Instances {
+		in := &t.Group.Instances[i]
+		if !t.hasMemberFacts() || !t.isInServiceWithoutMember(in) {
+			continue
+		}
+		atMost(&v.needs.Peers, slow)
+		if t.isUnreachable(in) {
+			v.advise(InstanceUnreachable, in.ID+" is in service, but is no member and does not respond: the group launches no replacement for it", Remedy{Replace, in.ID})
+		}
+	}
+}
+
 // reportSurplus reports a healthy voter whose instance was detached or put in standby. It raises
 // the quorum and blocks upgrades, and no group replaces it.
 func (t *turn) reportSurplus(v *verdict) {

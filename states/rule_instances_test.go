@@ -2,6 +2,7 @@ package states
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -154,6 +155,42 @@ func TestTakeover_NeedsProofThatLeadersDaemonIsSilent(t *testing.T) {
 		d.o.DaemonLeases, d.o.Upkeep.YieldedAt = DaemonLeases{At: epoch.Add(-c.read), Of: c.of}, epoch.Add(-c.moved)
 		if got := d.decide(t); contains[MoveLeader](got) != c.takes {
 			t.Errorf("%s: commands %v", name, got.Commands)
+		}
+	}
+}
+
+func TestLaunch_OfVoterIsAbandonedIfItDoesNotServe(t *testing.T) {
+	const members = "members 7 at 3.7 leader i-a: i-a, i-b, "
+	for facts, abandoned := range map[string]bool{
+		"fresh":                             true,
+		members + "i-c, i-d unhealthy 119s": false,
+		members + "i-c, i-d":                false,
+		members + "i-c unhealthy 1s, i-d unhealthy 2m":       false,
+		members + "i-c, i-d learner unhealthy 20m":           false,
+		"members 7 at 3.7 leader i-a: i-a, i-d unhealthy 2m": false,
+		"group desired 3: i-a, i-b, i-c, i-d running":        false,
+		"lock i-d 3.6 to 3.7":                                false,
+	} {
+		d := leader(t, "group desired 3: i-a, i-b, i-c, i-d launching", members+"i-c, i-d unhealthy 2m", "fresh", facts)
+		if got := d.decide(t); contains[AbandonLaunch](got) != abandoned {
+			t.Errorf("%s: %s: commands %v", facts, got.Why, got.Commands)
+		}
+	}
+}
+
+// After recover, the group still has the members that were given up.
+func TestHousekeeping_NamesInstanceThatKeepsGroupFull(t *testing.T) {
+	for facts, reported := range map[string]bool{
+		"peer i-b silent 1m":                  true,
+		"peer i-b silent 59s":                 false,
+		"peer i-b refuses":                    false,
+		"group desired 3: i-a, i-b unhealthy": false,
+		"group desired 3: i-a, i-b launching": false,
+	} {
+		got := leader(t, "group desired 3: i-a, i-b", "members 7 at 3.7 leader i-a: i-a", "fresh", "peer i-b silent 1m", facts).decide(t)
+		r, is := reportOf(got, InstanceUnreachable)
+		if is != reported || is && (r.Remedy() != Remedy{Replace, "i-b"} || strings.Contains(got.Why, "do not replace")) {
+			t.Errorf("%s: %s: reports %v", facts, got.Why, got.Reports)
 		}
 	}
 }

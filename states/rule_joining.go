@@ -17,6 +17,8 @@ func (t *turn) join() verdict {
 
 func (t *turn) joinStep() verdict {
 	switch {
+	case t.Disk.State == DiskMember && t.outlivesVoters():
+		return t.makeWayForRestore()
 	case t.Process.Running == Yes:
 		return t.joinRunning()
 	case t.Disk.State == DiskMember:
@@ -37,6 +39,19 @@ func (t *turn) joinStep() verdict {
 		return move(StartOver, "the cluster no longer answers")
 	}
 	return t.joinWithoutData(clusters[0])
+}
+
+// makeWayForRestore ends a learner whose voters are all terminated. Its data is reviewed later.
+func (t *turn) makeWayForRestore() verdict {
+	const why = "all voters are terminated"
+	v := verdict{why: why + ": this learner makes way for a restore", needs: joinNeeds()}
+	switch {
+	case t.Process.Running != Yes:
+		v.commands = []Command{SetAsideData{Why: why}}
+	case !t.Process.Stopping:
+		v.commands = []Command{StopEtcd{Why: why}}
+	}
+	return v
 }
 
 // joinWithoutData handles an empty disk: the instance needs a new entry in the member list, and must start right after.

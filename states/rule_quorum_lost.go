@@ -51,21 +51,20 @@ func (t *turn) replaceCluster(lost time.Time) UpdateClaim {
 	from := Restore{Cluster: t.Disk.Cluster, Kept: true}
 	c := UpdateClaim{Old: old, New: old.RestoredOn(ClaimMember{t.Self.ID, t.Self.Address}, t.tokenAt(lost)+automatic, from, t.Disk.Cluster)}
 	for i := range t.Cluster.Remaining {
-		if m := &t.Cluster.Remaining[i]; m.Applied > 0 {
+		if m := &t.Cluster.Remaining[i]; m.Applied > 0 && !m.Learner {
 			c.Same = append(c.Same, m.Address)
 		}
 	}
 	return c
 }
 
-// reportQuorumLoss reports that a cluster has had no quorum for some time. The daemons must not act
-// on it: only an operator can know whether the members come back (invariant L7). See
-// [turn.recoverCluster] for the exception.
+// reportQuorumLoss reports that a cluster has had no quorum for some time, and what follows.
 func (t *turn) reportQuorumLoss(v *verdict) {
 	c := &t.Cluster
 	switch {
 	case c.Local.Protected: // it answers, but rejects requests without a user
 	case c.Known != No || t.Now.Sub(c.Lost) <= reportAfter:
+	case t.State == Bootstrapping && t.Claim.Record.restores(): // the members that it last asked are replaced
 	case t.State == Bootstrapping:
 		v.report(ClusterNotFormed, "the cluster has not formed: too few of the claimed instances serve, or they cannot reach each other")
 	default:
@@ -92,20 +91,31 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 	case newest.IsRanked() && !isOutdated:
 		who, remedy.Instance = newest.ID+" has the newest data", newest.ID
 	case t.Disk.State != DiskMember || !votes:
-		return "quorum lost: no member answers", Remedy{Action: CheckOthers}
+		who, remedy = "no member answers", Remedy{Action: CheckOthers}
+	}
+	next := t.outlook()
+	if remedy.Action == Recover {
+		who += ", do not terminate it"
 	}
 	switch {
+	case next.willAct && !t.quorumTerminated():
+		return "quorum lost: " + who + "; " + next.text, Remedy{Wait, remedy.Instance}
+	case remedy.Action == CheckOthers:
+		return "quorum lost: " + who + "; " + next.text, remedy
 	case t.mayBeCutOff():
-		return cutOffText, Remedy{Action: CheckOthers}
+		return cutOffText + "; " + next.text, Remedy{CheckOthers, remedy.Instance}
 	case t.isUnreadable() && remedy.Instance == t.Self.ID:
-		return "quorum lost: no member answers, and the data of this instance cannot be read; if no member can be started, run etcd-appliance restore --cluster", Remedy{RestoreLatest, t.Self.ID}
+		return "quorum lost: no member answers, and the data of this instance cannot be read, so no automatic recovery; " +
+			"if no member can be started, run etcd-appliance restore --cluster", Remedy{RestoreLatest, t.Self.ID}
 	case t.isMigrating():
-		return "quorum lost during a migration: start the failed members; if they are lost, keep either the old machines or the group: " +
+		return "quorum lost during a migration, so no automatic recovery: start the failed members; if they are lost, keep either the old machines or the group: " +
 			"docs/migrate.md#if-the-quorum-is-lost", Remedy{Action: CheckOthers}
+	case next.willAct:
+		return "quorum lost for good, too many members are terminated: " + who + "; " + next.text, remedy
 	case t.quorumTerminated():
-		return "quorum lost for good, too many members are terminated: " + who + ", do not terminate it; run etcd-appliance recover", remedy
+		return "quorum lost for good, too many members are terminated: " + who + "; " + next.text + "; run etcd-appliance recover", remedy
 	}
-	return "quorum lost: " + who + ", do not terminate it; start the other members, or run etcd-appliance recover if they are lost", remedy
+	return "quorum lost: " + who + "; " + next.text + "; start the other members, or run etcd-appliance recover if they are lost", remedy
 }
 
 // cutOffText does not name the command recover, because the data of this instance may be far behind.

@@ -30,7 +30,7 @@ type Quiet struct {
 	since   map[due]time.Duration // when something became due that is not done yet
 	upgrade time.Duration         // when nothing but the upgrade was left to do; 0: not yet
 	lost    *etcdfake.Cluster     // whose data is lost for good
-	// mayRecover is set if only a learner may keep automatic recovery from applying: it does if it has the newest data.
+	// mayRecover is set if automatic recovery may apply, and need not.
 	mayRecover bool
 	before     past // when nothing more had to change
 }
@@ -191,8 +191,7 @@ type remains struct {
 	alive     int // members whose instances are not terminated
 	unhealthy int // alive members that hang and are marked unhealthy
 	empty     int // alive members with an empty disk
-	learning  int // alive learners that have started
-	added     int // alive learners that have never started, and so have neither a vote nor data
+	learners  int // alive members without a vote
 }
 
 func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
@@ -205,16 +204,14 @@ func (c *Checker) remainsOf(cluster *etcdfake.Cluster) (r remains) {
 		n := w.Node(m.Key())
 		if n != nil && !n.Terminated || !m.Started() && c.nodeAt(m.Address) != nil { // a member has no name before it has started
 			r.alive++
-			if m.Learner && !m.Started() {
-				r.added++
-			} else if m.Learner {
-				r.learning++
+			if m.Learner {
+				r.learners++
 			} else {
 				r.standing++
 			}
 		}
 		switch {
-		case n == nil || n.Terminated:
+		case n == nil || n.Terminated || m.Learner:
 		case n.Hung && !c.hangsUnnoticed(n):
 			r.unhealthy++
 		case !n.Hung && n.Etcd.DiskState() == states.DiskEmpty:
@@ -254,7 +251,7 @@ func (c *Checker) beyondSettings() (*excuse, string) {
 	r := c.remainsOf(cluster)
 	voters, left, alive := r.voters, r.left, r.alive
 	// The daemons must form a new cluster, restore this one, or continue with what is left.
-	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()) && !w.ClaimsExternal()
+	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()) && w.HasClaim() && !w.ClaimsExternal()
 	renews := w.Plan.Loss == states.NewOnTotalLoss || restores
 	// The census counts a daemon's report of an empty disk, and gives up on an unhealthy minority.
 	writtenOff := 0
@@ -266,7 +263,7 @@ func (c *Checker) beyondSettings() (*excuse, string) {
 	}
 	alive -= writtenOff
 	_, recovers := c.recoversByItself(cluster, r)
-	replaces := left == 0 && alive == 0 && renews || left == alive-r.added && recovers
+	replaces := left == 0 && alive == 0 && renews || left == alive-r.learners && recovers
 	switch {
 	case replaces && left == 0 && c.awaitsRemoval(cluster) && c.isReported(states.QuorumLost, states.BootstrapBlocked):
 		return removalUnconfirmed, "no member is left to tell a removed voter that its data is not the last copy"
@@ -435,7 +432,7 @@ func (q *Quiet) watchLoss() {
 	}
 	r := q.check.remainsOf(cluster)
 	mayRecover, _ := q.check.recoversByItself(cluster, r)
-	q.mayRecover = mayRecover && r.left+r.learning == r.alive-r.added
+	q.mayRecover = mayRecover && r.left == r.alive-r.learners
 	q.world.Run(q.world.Now + time.Minute) // for commands that were sent before
 	if q.world.Served() != cluster {
 		return // it was terminated before its claim was closed, so another one may replace it, and S1 checks that
@@ -469,7 +466,7 @@ func leavesLossAlone(q *Quiet) error {
 	}
 	halts := q.world.Plan.Loss == states.HaltOnTotalLoss && q.check.unclosed == q.before.unclosed // no daemon can know that the cluster of an open claim has served
 	replaceable := !halts && !slices.ContainsFunc(q.world.Nodes, survives)
-	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) && !q.check.excuses(recoveredBesideLearner, q.mayRecover) {
+	if err := q.changedAfterLoss(); err != nil && !q.check.excuses(lastMemberTerminated, replaceable) && !q.check.excuses(recoveredUnasked, q.mayRecover || q.check.hasReleased) {
 		return err
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
@@ -50,6 +51,9 @@ func (e *episode) mayLackS3(now time.Duration) bool {
 func (c *Checker) addFailure(f *plan.Fault) {
 	e, now := &c.promises.open, c.world.Now
 	row, how := guarantee.RowOf(f.Kind)
+	if f.Kind == "large data" {
+		c.promises.loadTime = time.Duration(f.Size) * time.Minute
+	}
 	if row == nil {
 		return
 	}
@@ -98,6 +102,9 @@ func (c *Checker) setLimits(takesQuorum bool) {
 	e.takesQuorum = e.takesQuorum || takesQuorum
 	hasDeadHost := slices.ContainsFunc(c.world.Nodes, func(n *world.Node) bool { return e.struck[n] == guarantee.Dead })
 	e.name, e.Limits = guarantee.Of(e.rows, e.takesQuorum, hasDeadHost)
+	if e.Loss > 0 { // the cluster may be replaced, after a delay that a plan can raise
+		e.Wait += c.promises.loadTime + max(0, time.Duration(c.world.Plan.Recover)-defaultstack.RecoverAfter)
+	}
 }
 
 // takesMostVoters reports whether the voters that a failure spares are no quorum.
@@ -132,7 +139,8 @@ func (c *Checker) waitsByException() *excuse {
 	e, w := &c.promises.open, c.world
 	member := c.nodeAt(c.promises.client.address)
 	isAbandoned := func(in awsfake.Instance) bool {
-		return in.Lifecycle == "Pending:Wait" && in.State == awsfake.Terminated
+		n := w.Node(in.ID)
+		return in.Lifecycle == "Pending:Wait" && (in.State == awsfake.Terminated || n != nil && n.Hung)
 	}
 	switch {
 	case c.isLostToDamage():

@@ -19,6 +19,7 @@ type promises struct {
 	seen     int     // failures of the history
 	open     episode // zero while the cluster is settled
 
+	loadTime time.Duration // of a large database, which the limits do not include
 	lookedAt time.Duration
 	now      writeTime
 	acked    []writeTime  // of each write of the ledger

@@ -21,13 +21,13 @@ func (c *Command) wasJustRemoved(n *world.Node) bool {
 // completesHookInTime is C11. Auto Scaling, which replaces one instance after the other, continues at this moment. A server that does not
 // stop holds no instance whose cluster ends.
 func completesHookInTime(c *Command) error {
-	if c.hook == "" {
+	if c.hook == "" || c.releasesDeadHosts() {
 		return nil
 	}
 	n, d := c.daemon.node, c.daemon
 	voter := voterOf(n, c.served()) != nil
 	if c.instance != n.ID {
-		return c.abandonsOnlyTerminated()
+		return c.abandonsOnlyFailed()
 	}
 	if c.outcome == "ABANDON" && n.Etcd.DiskState() == states.DiskEmpty {
 		voter = false // the vote was lost with the data
@@ -52,11 +52,23 @@ func completesHookInTime(c *Command) error {
 	return nil
 }
 
-// abandonsOnlyTerminated checks what a daemon does to the hook of another instance.
-func (c *Command) abandonsOnlyTerminated() error {
+// doesWithout reports whether an instance has not served the daemon of the command for the last
+// seconds, and has no vote that the cluster needs.
+func (c *Command) doesWithout(n *world.Node) bool {
+	d := c.daemon
+	seen := d.check.instance(n)
+	isOut := !seen.healthy || d.world.Now-seen.since < healthAge || d.process.Slept > 0
+	return isOut && (voterOf(n, c.served()) == nil || c.served().HasQuorum())
+}
+
+// abandonsOnlyFailed checks what a daemon does to the hook of another instance.
+func (c *Command) abandonsOnlyFailed() error {
 	in, known := c.daemon.world.Cloud.Instance(c.instance)
 	isGone := !known || in.State == awsfake.ShuttingDown || in.State == awsfake.Terminated
 	if isGone && c.hook == world.LaunchingHook && c.outcome == "ABANDON" {
+		return nil
+	}
+	if n := c.daemon.world.Node(c.instance); n != nil && c.hook == world.LaunchingHook && c.outcome == "ABANDON" && c.doesWithout(n) {
 		return nil
 	}
 	return fmt.Errorf("the hook %s of another instance, which is %s, is completed with %s", c.hook, in.State, c.outcome)

@@ -84,7 +84,7 @@ func keepsLastCopy(c *Command) error {
 	switch {
 	case c.name == forgetAside: // what faults have destroyed until now must not excuse the deletion
 		return c.daemon.check.keepsEveryWrite()
-	case c.hook == world.TerminatingHook:
+	case c.hook == world.TerminatingHook && !c.releasesDeadHosts(): // a fault has taken those disks
 		return releasesNoLastCopy(c)
 	}
 	return nil

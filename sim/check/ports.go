@@ -311,7 +311,7 @@ func (p checkedGroup) CompleteLifecycleAction(ctx context.Context, in *autoscali
 	})
 	d.check.mutations++
 	switch {
-	case err != nil:
+	case err != nil, c.instance != d.node.ID:
 	case c.hook == world.TerminatingHook:
 		d.seen.released = true
 		d.world.Reached(result.EndCompleted)

@@ -47,6 +47,24 @@ var joining = []testCase{
 			status 4: voter, knows the leader`,
 	},
 	{
+		name: "a learner without data lists itself as a voter", from: v34,
+		run: func(s *script) {
+			s.form(1, 2)
+			s.addLearner(3, 1)
+			s.until("1 has applied the addition", func() bool { return s.lists(1) })
+			s.kill(2)
+			s.pass(2 * noticeTime) // no leader is left to send the data
+			s.start(3, states.ClusterExisting, 1, 2, 3)
+			s.listens(3)
+			s.ask(1)
+			s.ask(3)
+		},
+		want: `
+			add learner 3: ok
+			ask 1: 1 2 3-nameless-learner
+			ask 3: 1-unpublished 2-unpublished 3-unpublished`,
+	},
+	{
 		name: "before 3.4 a learner is added as a voter", from: v30, to: v33,
 		run: func(s *script) {
 			s.form(1, 2, 3)

@@ -91,6 +91,10 @@ func (p *process) join() (states.ExitReason, string) {
 	if !compatible {
 		return states.ExitRefused, "exit status 1: discovery failed: " + p.incompatible()
 	}
+	for _, m := range members {
+		named := p.start.Cluster[slices.IndexFunc(p.start.Cluster, func(c states.ClaimMember) bool { return c.Address == m.Address })]
+		p.flagged = append(p.flagged, states.Member{ID: m.ID, Name: named.ID, Address: m.Address, Encryption: m.Encryption})
+	}
 	p.disk.begin(remote.disk.cluster, members[indexOf(members, p.node.Address)].ID, 0, p)
 	return states.ExitNone, ""
 }

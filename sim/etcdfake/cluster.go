@@ -153,7 +153,12 @@ func (p *process) view() config {
 }
 
 // answer returns the members as a response contains them. A daemon writes their health into its own copy.
-func (p *process) answer() []states.Member { return slices.Clone(p.view().members) }
+func (p *process) answer() []states.Member {
+	if p.flagged != nil && p.index() == 0 {
+		return slices.Clone(p.flagged)
+	}
+	return slices.Clone(p.view().members)
+}
 
 // flushDelay is more than the time after which etcd writes its database to disk (100 ms, backend batch interval). Newer entries are in the
 // log, but a killed server that restarts does not know that they were committed until its leader says so.

@@ -30,6 +30,10 @@ type process struct {
 	lags      bool // it applies no entries
 	lingers   bool // it was removed, and does nothing more, but its peer port answers
 
+	// flagged are the members that a joining server lists until it has data: those of --initial-cluster,
+	// all as voters, with the IDs of its peer's list (membership.ValidateClusterAndAssignIDs).
+	flagged []states.Member
+
 	// As part of its cluster, see raft.go.
 	lead      uint64    // the leader that it reports
 	leadless  time.Time // when it stops to report that leader; zero while it is connected to it

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -83,6 +84,9 @@ func drawAny(seed uint64) plan.Plan {
 	}
 	if !p.Old && chance("recover", 0.3) {
 		p.Recover = plan.Span(5 * time.Minute)
+		if p.Stack {
+			p.Recover = plan.Span(defaultstack.RecoverAfter)
+		}
 	}
 	if chance("drain", 0.3) { // a load balancer's deregistration delay is 300 s by default
 		p.Drain = plan.Span(plan.NewRandom(seed, "how long to drain").Rate(float64(time.Second), float64(5*time.Minute)))

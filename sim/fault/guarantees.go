@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
@@ -24,7 +25,7 @@ const migrates = 0.1
 func drawGuarantees(seed uint64) plan.Plan {
 	s := plan.NewRandom(seed, "guarantees")
 	p := plan.Plan{
-		Seed: seed, Tier: plan.Guarantees, Nodes: 3, Recover: plan.Span(5 * time.Minute),
+		Seed: seed, Tier: plan.Guarantees, Nodes: 3, Recover: plan.Span(defaultstack.RecoverAfter),
 		Chaos: plan.Span(s.Between(15*time.Minute, 30*time.Minute)), Quiet: plan.Span(3 * time.Minute),
 		Latency: plan.Span(s.Between(20*time.Millisecond, 300*time.Millisecond)),
 	}

@@ -98,6 +98,9 @@ func (w *World) ClaimsRestoreOfOther(cluster uint64) bool {
 	return strings.Contains(text, " restore=") && !strings.Contains(text, fmt.Sprintf(" restore=%x", cluster))
 }
 
+// HasClaim reports whether a claim exists.
+func (w *World) HasClaim() bool { return w.claimText() != "" }
+
 // Claims reports whether the claim lists an instance.
 func (w *World) Claims(n *Node) bool {
 	_, members, _ := strings.Cut(w.claimText(), " members=")

@@ -17,13 +17,14 @@ type proof struct {
 
 var proofs = map[string]proof{
 	"A daemon crashes":              {"crash_every_command daemon_gone", []string{"TestCluster/daemon is killed", "TestGuarantees_HoldUnderSilentFaults/frozen daemon"}},
+	"The leader cannot reach AWS":   {"archive_leader_cut_off archive_two_cut_off", []string{"TestLeadership_MovesFromLeaderThatCannotArchive"}},
 	"Upgrade, refresh or migration": {"upgrade refresh migrate", []string{"TestLife/upgrade", "TestUpgrade_FinishesByInstanceRefresh", "TestMigrate_In"}},
 	"An update has a wrong setting": {"refresh_harmful", []string{"TestMistakes/update rolls back", "TestMistakes/a plain update is rolled back by AWS"}},
 	"One etcd, instance or availability zone fails": {
 		"etcd_crash replace_leader zone_lost detached_stopped", []string{"TestLife/replace", "TestClients/silent death", "TestCluster/one reboots"},
 	},
-	"One member is partitioned or frozen": {
-		"partition hung_leader upgrade_holder_cut_off", []string{"TestClients/partition", "TestClients/frozen", "TestHungInstance_IsReplaced"},
+	"One member is partitioned or frozen, or its disk stalls": {
+		"partition disk_stalls hung_leader upgrade_holder_cut_off", []string{"TestClients/partition", "TestClients/frozen", "TestHungInstance_IsReplaced"},
 	},
 	"One member's data is corrupt": {
 		"data_differs data_differs_replaced", []string{"TestGuarantees_HoldUnderSilentFaults/damaged leader", "TestGuarantees_HoldUnderSilentFaults/damaged survivor"},
@@ -34,7 +35,8 @@ var proofs = map[string]proof{
 	},
 	"KMS fails":                             {"kms_outage launches_fail", []string{"TestAuthority_ClusterSurvivesOutageOfKMS"}},
 	"A majority is down, with intact disks": {"reboot_all hung_majority", []string{"TestCluster/all reboot", "TestVolume/volumes of a lost majority return"}},
-	"A majority is terminated":              {"recover recover_archived", []string{"TestLife/recover", "TestRecover_DaemonStopsNoMemberBeforeItHasStaged"}},
+	"A majority is terminated":              {"recover recover_archived recover_beside_learner", []string{"TestLife/recover", "TestRecover_BesideLearnerThatLoads", "TestRecover_DaemonStopsNoMemberBeforeItHasStaged"}},
+	"A majority fails EC2's status checks":  {"dead_majority dead_all", []string{"TestMistakes/two hosts lose power"}},
 	"All instances are terminated":          {"loss_restored", []string{"TestLife/total-loss"}},
 	"The group scales to zero":              {"zero_restored", []string{"TestArchive_KeepsEveryWriteOfGroupScaledToZero"}},
 	"Keys are deleted by mistake":           {"revert restore_running", []string{"TestLife/revert", "TestLife/restore"}},

@@ -26,7 +26,7 @@ const (
 	Daemon         // which archives, sheds clients and restarts etcd
 	Archiver       // the leader's way to AWS, so another member must lead
 	Repairs        // an AWS API, without which instances are not replaced
-	Writes         // until every daemon has repaired its database
+	Writes         // until the databases are defragmented
 	Turns          // one voter after the other, each only while the others are healthy
 	Voter          // one of three
 	Majority       // until it returns
@@ -96,7 +96,7 @@ var rows = []Row{
 		{Kind: "etcd crash"}, {Kind: "daemon restart"}, {Kind: "reboot"}, {Kind: "terminate"}, {Kind: "instance ends"},
 		{Kind: "instance hangs", Harm: Dead}, {Kind: "zone lost", Lasts: 10 * minute, Hits: ItsZone},
 	}, Limits{Wait: 20 * second}},
-	{"One member is partitioned or frozen", Voter, []Fault{
+	{"One member is partitioned or frozen, or its disk stalls", Voter, []Fault{
 		{Kind: "partition", What: "wholly", Lasts: 10 * minute}, {Kind: "partition", What: "inbound", Lasts: 10 * minute},
 		{Kind: "partition", What: "outbound", Lasts: 10 * minute}, {Kind: "zone isolated", Lasts: 3 * time.Hour, Hits: ItsZone},
 		{Kind: "instance freezes", Lasts: 10 * minute}, {Kind: "disk stalls", Lasts: 10 * minute},
@@ -141,7 +141,7 @@ func CutsS3(f *plan.Fault) bool {
 // The rows of the table of two failures at a time.
 const (
 	KeepQuorum = "Two that leave a quorum"
-	TakeQuorum = "Two that take the quorum, or stop writes"
+	TakeQuorum = "Two that take the quorum"
 )
 
 // Of returns the name and the limits of failures at the same time. One failure takes the quorum
@@ -156,11 +156,13 @@ func Of(failures []*Row, takesQuorum, hasDeadHost bool) (string, Limits) {
 	for _, r := range failures {
 		worst, takes[r.Takes] = max(worst, r.Wait), true
 	}
-	switch stopsWrites := takes[Writes] && (takes[Daemon] || takes[Voter]); {
+	switch {
 	case takesQuorum && hasDeadHost:
 		return TakeQuorum, Limits{Wait: deadHostsWait, WaitsOut: true, Loss: LagAfterFailure}
-	case takesQuorum || stopsWrites:
+	case takesQuorum:
 		return TakeQuorum, Limits{Wait: max(worst, minute), WaitsOut: true, Loss: LagAfterFailure}
+	case takes[Writes] && takes[Daemon]: // another daemon must take the leadership first
+		return KeepQuorum, Limits{Wait: minute}
 	}
 	return KeepQuorum, Limits{Wait: max(worst, 20*second)}
 }

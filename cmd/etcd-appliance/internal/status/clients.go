@@ -89,13 +89,35 @@ func (v *Survey) report(codes ...states.Code) (states.Report, bool) {
 	return states.Report{}, false
 }
 
+// outageReport returns a report of a lost quorum. It prefers the instance with the newest data,
+// because only its daemon knows whether a recovery is blocked.
+func (v *Survey) outageReport() (states.Report, bool) {
+	for _, s := range v.Statuses() {
+		decides := slices.ContainsFunc(s.Remedies, func(r Remedy) bool { return r.Report == states.QuorumLost && r.Instance == s.Instance })
+		if i := slices.IndexFunc(s.Reports, func(r states.Report) bool { return r.Code == states.QuorumLost }); decides && i >= 0 {
+			return s.Reports[i], true
+		}
+	}
+	return v.report(states.QuorumLost)
+}
+
+// advises reports whether the daemon with a report names this remedy.
+func (v *Survey) advises(report states.Report, action states.Action) bool {
+	remedy := v.remedyOf(report)
+	return remedy != nil && remedy.Action == action
+}
+
 // outage returns the verdict while no member is known to serve.
 func (v *Survey) outage(c *Clients) Verdict {
-	report, isReported := v.report(states.QuorumLost)
+	report, isReported := v.outageReport()
 	switch {
 	case !isReported && v.Here.At.Sub(*c.Unserved) < electing:
 		return Verdict{Grade: Warn, Title: "No leader", Cause: "Clients cannot write until the members have elected a leader. This takes a few seconds."}
-	case c.Served.Is == states.Unknown:
+	case c.Served.Is == states.Unknown && v.advises(report, states.CheckOthers):
+		verdict := reported(Bad, report)
+		verdict.Title = "Cluster unreachable"
+		return verdict
+	case c.Served.Is == states.Unknown && !v.advises(report, states.Wait):
 		return Verdict{
 			Grade: Bad, Title: "Cluster unreachable", Report: states.QuorumLost,
 			Cause: "This instance reaches no member that serves, and cannot know whether clients do. " +
