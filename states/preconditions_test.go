@@ -289,8 +289,7 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 	voters, left, known := 0, 0, map[string]bool{}
 	var mine, most uint64
 	isWrittenOff := func(id string) bool {
-		in, _ := o.Group.Instance(id)
-		return in.Unhealthy || slices.Contains(o.Holders.Empty, id)
+		return slices.Contains(o.Holders.Empty, id)
 	}
 	for _, m := range o.Cluster.Remaining {
 		terminated := o.Group.Terminated(m.Name) == Yes

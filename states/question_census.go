@@ -71,7 +71,7 @@ func (t *turn) standingOf(id string, listed []Member) standing {
 		return empty
 	case in.Unhealthy && !isMember:
 		return givenUp
-	case in.Unhealthy && (isRecovery || t.mayGiveUpMembers()):
+	case in.Unhealthy && t.mayGiveUpMembers():
 		return givenUp
 	case in.State == InstanceStopped && (in.InGroup || isMember):
 		return stopped
@@ -139,13 +139,14 @@ func (t *turn) isFounder(id string) bool {
 }
 
 // mayGiveUpMembers reports whether the cluster would be restored, and the members that may have
-// data are no quorum. Otherwise they may only be cut off from this instance, and serve.
+// data are no quorum. Otherwise they may only be cut off from this instance, and serve. With
+// automatic recovery they are terminated first: see [turn.deadMajority].
 func (t *turn) mayGiveUpMembers() bool {
 	mayHaveData := func(v Voter) bool {
 		isEmpty := t.reportsEmptyDisk(v.Instance) && !t.isFounder(v.Instance)
 		return t.Group.Terminated(v.Instance) != Yes && !isEmpty
 	}
-	return t.restoresAfterLoss() && !t.Claim.Record.voters().IsQuorum(mayHaveData)
+	return t.RecoverAfter == 0 && t.restoresAfterLoss() && !t.Claim.Record.voters().IsQuorum(mayHaveData)
 }
 
 // isLost reports whether a cluster can be replaced without the data of an instance with this standing.

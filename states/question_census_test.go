@@ -49,7 +49,7 @@ func TestRecovery_WaitsAsTheCensusSays(t *testing.T) {
 		{"has lost its disk", "running", "", "holders empty i-b", time.Minute},
 		{"has data, and no server", "running", "", "holders i-b", never},
 		{"hangs", "running", "", "holders", never},
-		{"hangs, and is marked unhealthy", "running unhealthy", "", "holders", 2 * time.Minute},
+		{"hangs, and is marked unhealthy, so it is terminated first", "running unhealthy", "", "holders", never},
 	} {
 		d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "recovers after 1m", "state Running",
 			"disk member 3.7 joined cluster=7 member=a1", "process running 3.7", "local i-a leaderless",

@@ -78,6 +78,7 @@ func TestDeadMajority_IsReleasedOnlyIfARecoveryFollows(t *testing.T) {
 		{"a stopped instance may have data", survivor, twoDead + ", i-e stopped", "", "i-e, which is stopped"},
 
 		{"all are dead", replacement, "", "", ""},
+		{"the last one is dead", replacement, "group desired 3: i-a terminated, i-b terminated, i-c unhealthy, i-d launching", "", ""},
 		{"all are dead, and an operator decides", replacement, "recovers after 0s", "", "OnQuorumLoss"},
 		{"all are dead, and nothing is restored", replacement, "total-loss new", "", "--on-total-loss"},
 		{"all are dead, and the archive is behind", replacement, "mark 21m ago", "", "no current archive"},
@@ -198,6 +199,8 @@ func TestTotalLoss_NeedsEachCondition(t *testing.T) {
 		{"it has data", "holders i-e", never},
 		{"EC2 cannot describe the majority", "group desired 2: i-a terminated, i-b given-up-10m, i-c given-up-10m, i-d launching, i-e launching", never},
 		{"the majority is marked unhealthy", "group desired 2: i-a terminated, i-b unhealthy, i-c unhealthy, i-d launching, i-e launching", never},
+		{"a minority is marked unhealthy", "group desired 2: i-a terminated, i-b terminated, i-c unhealthy, i-d launching, i-e launching", never},
+		{"the same without automatic recovery", "group desired 2: i-a terminated, i-b terminated, i-c unhealthy, i-d launching, i-e launching|recovers after 0s", totalLossWait},
 		{"one is stopped", "group desired 2: i-a terminated, i-b terminated, i-c stopped, i-d launching, i-e launching", never},
 		{"an operator decides", "total-loss halt", never},
 		{"the claim is unread", "claim unread", never},

@@ -30,7 +30,7 @@ func (t *turn) outlook() outlook {
 	if why := t.recoveryIsOff(); why != "" {
 		return willNot(why)
 	}
-	if dead := t.deadMajority(); dead != nil && !t.quorumTerminated() {
+	if dead := t.deadMajority(); dead != nil {
 		return t.outlookOfDead(dead)
 	}
 	switch {

@@ -92,6 +92,7 @@ func TestLaunch_IsAbandonedIfItCannotJoin(t *testing.T) {
 	}{
 		"no member is reachable":    {[]string{formed, "peer i-a silent", "peer i-b silent"}, true},
 		"a member's server is down": {[]string{formed, "peer i-a refuses", "peer i-b silent"}, false},
+		"the quorum is terminated":  {[]string{formed, "peer i-a silent", "group desired 2: i-a running, i-b terminated, i-d running"}, false},
 		"it has data set aside":     {[]string{formed, "peer i-a silent", "peer i-b silent", "disk empty aside"}, false},
 		"the group wants nothing":   {[]string{formed, "peer i-a refuses", "group desired 0: i-a running, i-d running"}, true},
 	} {

@@ -98,7 +98,7 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 		who += ", do not terminate it"
 	}
 	switch {
-	case next.willAct && !t.quorumTerminated():
+	case next.willAct && (!t.quorumTerminated() || t.deadMajority() != nil):
 		return "quorum lost: " + who + "; " + next.text, Remedy{Wait, remedy.Instance}
 	case remedy.Action == CheckOthers:
 		return "quorum lost: " + who + "; " + next.text, remedy

@@ -91,7 +91,7 @@ func (q *Quiet) awaitWhole() (excused string) {
 		}
 	}()
 	for q.pending = c.Pending(); w.Result.Violation == nil; q.pending = c.Pending() {
-		if onCall == nil && (paged != 0 || w.History.Operated) && w.Plan.Claim != "nowhere" {
+		if onCall == nil && (paged != 0 || w.History.Operated && w.Plan.Tier != plan.Guarantees) && w.Plan.Claim != "nowhere" {
 			onCall = operator.Page(w)
 		}
 		if q.pending == "" && (w.Typed > 0 || onCall != nil && onCall.IsBusy()) {
@@ -253,12 +253,13 @@ func (c *Checker) beyondSettings() (*excuse, string) {
 	// The daemons must form a new cluster, restore this one, or continue with what is left.
 	restores := w.Plan.Loss == states.RestoreOnTotalLoss && c.restorable(cluster.ID()) && w.HasClaim() && !w.ClaimsExternal()
 	renews := w.Plan.Loss == states.NewOnTotalLoss || restores
-	// The census counts a daemon's report of an empty disk, and gives up on an unhealthy minority.
+	// The census counts a daemon's report of an empty disk, and without automatic recovery gives up on an
+	// unhealthy minority.
 	writtenOff := 0
 	if c.reportsDisks() || r.empty == 1 && left == 0 { // each daemon knows its own disk
 		writtenOff = r.empty
 	}
-	if (restores || left > 0) && r.unhealthy < states.Quorum(voters) {
+	if restores && w.Plan.Recover == 0 && r.unhealthy < states.Quorum(voters) {
 		writtenOff += r.unhealthy
 	}
 	alive -= writtenOff

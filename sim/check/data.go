@@ -69,7 +69,7 @@ func (c *Checker) failsInMinority(n *world.Node, cluster *etcdfake.Cluster) bool
 	voters, _, holders := cluster.Voters()
 	isCutOff := !slices.ContainsFunc(c.world.Running(), func(other *world.Node) bool { return other != n && other.Etcd.Reaches(n.Etcd) })
 	isDown := n.Hung || n.Etcd.Hangs() || !n.Etcd.Running()
-	return (isDown || isCutOff || n.Daemon.Paused) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
+	return c.world.Plan.Recover == 0 && (isDown || isCutOff || n.Daemon.Paused) && in.Health == "Unhealthy" && holders < states.Quorum(voters)
 }
 
 // wasDroppedByForce reports whether a cluster has no quorum left, and its last forced history lacks an instance.

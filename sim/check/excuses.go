@@ -28,7 +28,7 @@ func newException(invariant, when, stated string) *excuse {
 var (
 	pausedWithoutServer    = newExcuse("S1", "a paused daemon has left the old data without a server for two minutes")
 	unreportedVoter        = newExcuse("S1", "the old data is on a voter that the claim lacked, whose status port is closed, and that has not served for two minutes")
-	unhealthyMinority      = newException("S1", "the old data is on a minority that hangs, is cut off or runs no server, and that the group has marked unhealthy", "gives up on a minority")
+	unhealthyMinority      = newExcuse("S1", "without automatic recovery, the old data is on a minority that hangs, is cut off or runs no server, and that the group has marked unhealthy")
 	droppedByForce         = newExcuse("S1", "the old data is on a minority that an operator has dropped by forcing another member")
 	neverServed            = newExcuse("S2", "the cluster has never served, so it has no write to lose")
 	majorityDestroyed      = newExcuse("S2", "faults have destroyed the data of a majority of the voters")

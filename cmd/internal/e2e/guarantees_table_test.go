@@ -36,7 +36,7 @@ var proofs = map[string]proof{
 	"KMS fails":                             {"kms_outage launches_fail", []string{"TestAuthority_ClusterSurvivesOutageOfKMS"}},
 	"A majority is down, with intact disks": {"reboot_all hung_majority", []string{"TestCluster/all reboot", "TestVolume/volumes of a lost majority return"}},
 	"A majority is terminated":              {"recover recover_archived recover_beside_learner", []string{"TestLife/recover", "TestRecover_BesideLearnerThatLoads", "TestRecover_DaemonStopsNoMemberBeforeItHasStaged"}},
-	"A majority fails EC2's status checks":  {"dead_majority dead_all", []string{"TestMistakes/two hosts lose power"}},
+	"A majority fails EC2's status checks":  {"dead_majority dead_all", []string{"TestMistakes/two hosts die"}},
 	"All instances are terminated":          {"loss_restored", []string{"TestLife/total-loss"}},
 	"The group scales to zero":              {"zero_restored", []string{"TestArchive_KeepsEveryWriteOfGroupScaledToZero"}},
 	"Keys are deleted by mistake":           {"revert restore_running", []string{"TestLife/revert", "TestLife/restore"}},
