@@ -274,12 +274,26 @@ func TestAskCluster_FindsRemainingMembersWithoutQuorum(t *testing.T) {
 	}
 }
 
+func TestMergeLists_IgnoresRolesOfServerWithoutData(t *testing.T) {
+	voter, learner := states.Member{ID: 1, ClientURL: "http://10.0.0.1:2379"}, states.Member{ID: 2, Learner: true}
+	loading, promoted := []states.Member{{ID: 1}, {ID: 2}}, []states.Member{voter, {ID: 2}}
+	if got := mergeLists([][]states.Member{loading, {voter, learner}}); !slices.Equal(got, []states.Member{voter, learner}) {
+		t.Errorf("beside a learner that loads: %+v", got)
+	}
+	if got := mergeLists([][]states.Member{{voter, learner}, promoted}); !slices.Equal(got, promoted) {
+		t.Errorf("beside a later list: %+v", got)
+	}
+	if got := mergeLists([][]states.Member{loading}); len(got) != 2 {
+		t.Errorf("founders: %+v", got)
+	}
+}
+
 // A peer has listed a member that was removed before the quorum was lost.
 func TestAskCluster_IgnoresPeersFromBeforeTheLoss(t *testing.T) {
 	const removed = 0x99
 	r := clustered(t)
 	r.clusterNow(false)
-	r.facts.Peers = []states.Peer{{InstanceID: "i-b", Members: []states.Member{{ID: removed, Name: "i-x"}}}}
+	r.facts.Peers = []states.Peer{{InstanceID: "i-b", Members: []states.Member{{ID: removed, Name: "i-x", ClientURL: "http://10.0.0.9:2379"}}}}
 	r.etcd.listErr = ErrUnhealthy
 	hasRemoved := func() bool {
 		for range 3 {

@@ -120,7 +120,8 @@ func (t *turn) hasNeverVoted(id string, listed []Member) bool {
 	case own.Learner:
 		return in.Pending
 	}
-	return in.Pending && !t.isOlder(&in) && !slices.Contains(t.Holders.Instances, id)
+	mayHaveJoined := len(listed) == 0 && t.isOlder(&in) // a survivor's list would show it
+	return in.Pending && !mayHaveJoined && !slices.Contains(t.Holders.Instances, id)
 }
 
 // reportsEmptyDisk reports whether the daemon of an instance has recently found no data.

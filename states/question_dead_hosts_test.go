@@ -165,7 +165,7 @@ func TestRecovery_NeedsEachCondition(t *testing.T) {
 
 		{"the replacement hangs", "peer i-d silent", 15 * time.Second},
 		{"it hangs in service", lost + "i-d running|peer i-d silent", never},
-		{"it hangs, and is older", lost + "i-d launching older|peer i-d silent", never},
+		{"it hangs, and is older", lost + "i-d launching older|peer i-d silent", 15 * time.Second},
 		{"it was seen to vote, and its server is down", "peer i-d answers 7 at 3.7: i-a, i-b, i-d|peer i-d refuses served", totalLossWait},
 		{"it has data that no list explains", "holders i-d", never},
 		{"it loads as a learner", "remaining members: i-a applied 90, i-b, i-d learner|holders i-d", 15 * time.Second},

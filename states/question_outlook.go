@@ -21,7 +21,7 @@ func blockedBy(why string) outlook { return outlook{text: "automatic recovery is
 func clock(at time.Time) string { return at.UTC().Format(time.TimeOnly) + " UTC" }
 
 // unlessItSaysOtherwise ends the outlook of a daemon that leaves the decision to another.
-const unlessItSaysOtherwise = ", unless the instance with the newest data reports why not"
+const unlessItSaysOtherwise = ", unless a surviving voter reports why not"
 
 func (t *turn) outlook() outlook {
 	if on := t.Restorer(); on != "" && !t.isSilent(on) && t.Claim.Record.restores() {
