@@ -47,11 +47,11 @@ It is safe to repeat. It adds what is missing, and keeps the prefixes of earlier
 			f.User = args[0]
 			return nil
 		},
-	}, command.Is{
-		Runs: command.InNetwork, As: command.Instance, Changes: command.Immediately, Prints: command.Script, HasPublicArgs: true, Send: f.send,
-		When: func(_ *command.Call, is *command.Is) {
+	}, command.Spec{
+		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Prints: command.Script, HasPublicArgs: true, Send: f.send,
+		When: func(_ *command.Call, spec *command.Spec) {
 			if f.Enforce {
-				is.Changes = command.AfterPrompt
+				spec.Changes = command.AfterPrompt
 			}
 		},
 	}, f.run)

@@ -34,12 +34,12 @@ Each role maps to one etcd user, which cannot be root. Certificates remain valid
 for 24 hours, even if you remove the role.`,
 		Example: "  etcd-appliance allow prod\n  etcd-appliance allow prod arn:aws:iam::123456789012:role/app --user app",
 		Args:    cobra.MaximumNArgs(1),
-	}, command.Is{
-		Runs: command.InNetwork, As: command.Instance, Changes: command.Immediately, Lists: true, HasPublicArgs: true,
+	}, command.Spec{
+		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Lists: true, HasPublicArgs: true,
 		IsArgument: func(word string) bool { return strings.ContainsAny(word, ":/") },
-		When: func(c *command.Call, is *command.Is) {
+		When: func(c *command.Call, spec *command.Spec) {
 			if len(c.Args) == 0 {
-				is.Changes = command.Nothing
+				spec.Changes = command.Nothing
 			}
 		},
 	}, func(ctx context.Context, c *command.Call) error {

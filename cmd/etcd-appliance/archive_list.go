@@ -22,7 +22,7 @@ func newArchiveListCommand() *cobra.Command {
 		Short:   "show what can be restored",
 		Example: "  etcd-appliance archive list prod",
 		Args:    operator.CheckURL,
-	}, command.Is{Runs: command.InArchive, Lists: true, IsArgument: command.IsURL}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Archive, Lists: true, IsArgument: command.IsURL}, func(ctx context.Context, c *command.Call) error {
 		store, err := c.Archive(ctx, c.Args)
 		if err != nil {
 			return err

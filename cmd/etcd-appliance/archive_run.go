@@ -37,7 +37,7 @@ connect as root.`,
 			}
 			return operator.CheckURL(cmd, args)
 		},
-	}, command.Is{Runs: command.InNetwork, Endless: true}, func(whole context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Members, Endless: true}, func(whole context.Context, c *command.Call) error {
 		settings, _ := c.Config() // it needs no daemon
 		url := c.Args[0]
 		store := connect.LateArchive(url, settings.ArchiveKey)

@@ -38,7 +38,7 @@ authentication switch with the running cluster. On a mismatch, the exit code is
 1, and --repair uploads a new full snapshot.`,
 		Example: "  etcd-appliance archive verify prod",
 		Args:    operator.CheckURL,
-	}, command.Is{Runs: command.InNetwork, As: command.Instance, IsArgument: command.IsURL}, f.run)
+	}, command.Spec{Needs: command.Members, Credentials: command.Instance, IsArgument: command.IsURL}, f.run)
 	flags := cmd.Flags()
 	operator.AddClusterID(flags, &f.cluster)
 	flags.BoolVar(&f.repair, "repair", false, "compare with the running cluster, store the result in the archive, and repair it with a new full snapshot")

@@ -33,7 +33,7 @@ kms:GetPublicKey permission, and a route to the members. admit and cert write th
 same file without one.`,
 		Example: "  etcd-appliance ca prod > ca.pem\n" +
 			"  etcd-appliance ca --authority-key alias/etcd-prod --endpoints https://prod.etcd-prod.internal:2379 > ca.pem",
-	}, command.Is{Prints: command.Data}, func(ctx context.Context, call *command.Call) error {
+	}, command.Spec{Prints: command.Data}, func(ctx context.Context, call *command.Call) error {
 		c, err := o.Config(call.Target)
 		if err != nil {
 			return err

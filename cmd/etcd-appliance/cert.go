@@ -43,8 +43,8 @@ permission can issue a certificate for any user, including root. etcd accepts a
 certificate until it expires.`,
 		Example: "  etcd-appliance cert prod --user app\n" +
 			"  etcd-appliance cert --user app --from prod.etcd-prod.internal --authority-key alias/etcd-prod",
-	}, command.Is{
-		Prints: command.Script, When: func(_ *command.Call, is *command.Is) { is.Endless = f.every != 0 },
+	}, command.Spec{
+		Prints: command.Script, When: func(_ *command.Call, spec *command.Spec) { spec.Endless = f.every != 0 },
 	}, func(ctx context.Context, call *command.Call) error {
 		if err := f.Check(); err != nil {
 			return err

@@ -24,7 +24,7 @@ Running the command again resumes it, or removes a failed stack and retries.`,
 		Example: "  etcd-appliance create prod --email you@example.org\n" +
 			"  etcd-appliance create prod --vpc vpc-0123456789abcdef0 --instances 5 --set LoadBalancer=on --dry-run",
 		ValidArgsFunction: cobra.NoFileCompletions,
-	}, command.Is{Runs: command.OnStack, Changes: command.AfterPrompt, NeedsName: true}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt, NeedsName: true}, func(ctx context.Context, c *command.Call) error {
 		r.Name = c.Name
 		return c.Session().Create(ctx, r.WithParameters(c.Command.Flags()))
 	})

@@ -22,7 +22,7 @@ the hosted zone remain, so create with the same name brings the data back.
 With --purge, delete those too, if the stack has created them. This also works
 for up to 90 days after the cluster was deleted.`,
 		Example: "  etcd-appliance delete prod",
-	}, command.Is{Runs: command.OnStack, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
 		if c.Yes && !c.IsNamed { // a forgotten variable would decide
 			return cli.UsageError(errors.New("--yes requires --stack, or the name as an argument"))
 		}

@@ -29,17 +29,17 @@ the output for 30 days, so the command asks before it sends or reads keys. It
 passes no standard input.`,
 		Example: "  etcd-appliance etcdctl --stack prod get /app/ --prefix\n  etcd-appliance etcdctl --stack prod member list -w table",
 		Args:    cobra.ArbitraryArgs,
-	}, command.Is{
-		Runs: command.InNetwork, As: command.Instance, Changes: command.AfterPrompt, Prints: command.Data, PassesOn: true, Send: sendEtcdctl,
-		When: func(c *command.Call, is *command.Is) {
+	}, command.Spec{
+		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, Prints: command.Data, PassesOn: true, Send: sendEtcdctl,
+		When: func(c *command.Call, spec *command.Spec) {
 			line := etcdctl.Line(c.Args)
 			if settings, _ := c.Config(); etcdctl.Program(&settings) == "" {
-				is.Runs = command.OnInstance
+				spec.Needs = command.Host
 			}
 			if !line.Changes() {
-				is.Changes = command.Nothing
+				spec.Changes = command.Nothing
 			}
-			is.Endless, c.PublicWords = line.Verb() == "watch", strings.Fields(line.Verb())
+			spec.Endless, c.PublicWords = line.Verb() == "watch", strings.Fields(line.Verb())
 		},
 	}, func(ctx context.Context, c *command.Call) error {
 		var members operator.Flags

@@ -34,7 +34,7 @@ upgrades, restores, reports and operator commands.
 Events are read from CloudWatch, so they outlive the instances and the stack.
 Without CloudWatch, only the local daemon's recent events are shown.`,
 		Example: "  etcd-appliance events prod --since 12h",
-	}, command.Is{Runs: command.InCloudWatch, As: command.Instance, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.LogGroup, Credentials: command.Instance, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		settings, err := c.Config()
 		if err != nil {
 			return err

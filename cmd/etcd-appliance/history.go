@@ -41,7 +41,7 @@ all keys with a prefix. The history continues across restores.`,
 			}
 			return operator.CheckURL(cmd, from)
 		},
-	}, command.Is{Runs: command.InArchive, Prints: command.Data, Lists: true}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Archive, Prints: command.Data, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		keys, from := splitLocation(c.Args)
 		store, err := c.Archive(ctx, from)
 		if err != nil {

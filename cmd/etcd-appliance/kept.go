@@ -124,8 +124,8 @@ func (k *keptData) findAny(ctx context.Context, text string) (keptItem, error) {
 		"etcd-appliance kept list shows the names"))
 }
 
-// needsKept is [command.Is.When] for a command whose argument names kept data.
-func (k *keptData) needsKept(c *command.Call, _ *command.Is) {
+// needsKept is [command.Spec.When] for a command whose argument names kept data.
+func (k *keptData) needsKept(c *command.Call, _ *command.Spec) {
 	if k.target = c.Target; len(c.Args) > 0 {
 		c.Needs.Kept = c.Args[0]
 	}
@@ -165,11 +165,11 @@ func newKeptDeleteCommand(k *keptData) *cobra.Command {
 archive. Any archived copy remains until you delete it from S3.`,
 		Example: "  etcd-appliance kept delete --stack prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
-	}, command.Is{
-		As: command.Instance, Changes: command.AfterPrompt,
-		When: func(c *command.Call, is *command.Is) {
-			if k.needsKept(c, is); c.Stack != nil && len(c.Stack.Instances()) > 0 {
-				is.Runs = command.OnInstance
+	}, command.Spec{
+		Credentials: command.Instance, Changes: command.AfterPrompt,
+		When: func(c *command.Call, spec *command.Spec) {
+			if k.needsKept(c, spec); c.Stack != nil && len(c.Stack.Instances()) > 0 {
+				spec.Needs = command.Host
 			}
 		},
 		Send: func(ctx context.Context, c *command.Call) error {

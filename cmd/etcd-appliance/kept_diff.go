@@ -49,11 +49,11 @@ With --json, print one line per write, with base64-encoded "key" and "value"
 fields, one "differs" line per other key, and a summary line.`,
 		Example: "  etcd-appliance kept diff --stack prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
-	}, command.Is{
-		Runs: command.OnInstance, As: command.Instance, Prints: command.Data, Lists: true,
-		When: func(c *command.Call, is *command.Is) {
-			k.needsKept(c, is)
-			is.Endless = d.limit == 0 // the daemon takes the first line for the error
+	}, command.Spec{
+		Needs: command.Host, Credentials: command.Instance, Prints: command.Data, Lists: true,
+		When: func(c *command.Call, spec *command.Spec) {
+			k.needsKept(c, spec)
+			spec.Endless = d.limit == 0 // the daemon takes the first line for the error
 		},
 	}, func(ctx context.Context, c *command.Call) error {
 		if d.out, d.json = c.Out, c.JSON; d.json && c.Flag("limit") == "" {

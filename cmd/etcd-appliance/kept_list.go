@@ -29,7 +29,7 @@ func newKeptListCommand(k *keptData) *cobra.Command {
 		Use:     "list",
 		Short:   "list the kept data on the instances and in the archive",
 		Example: "  etcd-appliance kept list prod",
-	}, command.Is{As: command.Instance, Lists: true, When: k.needsKept}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Credentials: command.Instance, Lists: true, When: k.needsKept}, func(ctx context.Context, c *command.Call) error {
 		items, err := k.list(ctx)
 		list := []listedData{}
 		for _, item := range items {

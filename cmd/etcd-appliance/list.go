@@ -23,7 +23,7 @@ func newListCommand() *cobra.Command {
 last sent to CloudWatch. A deleted cluster is listed while create can bring it
 back: for 90 days, unless it was purged.`,
 		Example: "  etcd-appliance list --region eu-central-1",
-	}, command.Is{Runs: command.InAccount, Lists: true}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Account, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		clusters, err := c.Session().List(ctx)
 		switch {
 		case err != nil:

@@ -45,13 +45,13 @@ installation and its journal through Systems Manager, or else its serial console
 			}
 			return nil
 		},
-	}, command.Is{
-		Runs: command.InCloudWatch, Prints: command.Script, Lists: true, IsArgument: states.IsInstanceID,
-		When: func(c *command.Call, is *command.Is) {
+	}, command.Spec{
+		Needs: command.LogGroup, Prints: command.Script, Lists: true, IsArgument: states.IsInstanceID,
+		When: func(c *command.Call, spec *command.Spec) {
 			if settings, _ := c.Config(); settings.LogGroup == "" {
-				is.Runs, f.journal = command.WithGroup, true
+				spec.Needs, f.journal = command.AWS, true
 			}
-			is.Endless = f.follow
+			spec.Endless = f.follow
 		},
 	}, f.run)
 	flags := cmd.Flags()

@@ -20,21 +20,21 @@ func newMigrateCommand() *cobra.Command {
 		Long: `A group with the setting --join joins an existing cluster. These commands connect the
 two CAs, and end the migration in either direction: docs/migrate.md.`,
 	}
-	commit := newMigrationCommand((*operation.Migrate).Commit, command.Is{}, &cobra.Command{
+	commit := newMigrationCommand((*operation.Migrate).Commit, command.Spec{}, &cobra.Command{
 		Use:   "commit",
 		Short: "let all instances vote, so that the quorum depends on the group",
 		Long: `Until you commit, fewer instances vote than there are old members, so those alone are a
 quorum. finish commits too. Run this command before you move the clients if the cluster has
 one or two old members. migrate leave still cancels the migration afterwards.`,
 	})
-	finish := newMigrationCommand((*operation.Migrate).Finish, command.Is{Runs: command.InNetwork, As: command.Instance}, &cobra.Command{
+	finish := newMigrationCommand((*operation.Migrate).Finish, command.Spec{Needs: command.Members, Credentials: command.Instance}, &cobra.Command{
 		Use:   "finish",
 		Short: "remove the external members",
 		Long: `Show whether clients still use the external members, and prompt for confirmation. Then let
 all instances vote, and remove those members one at a time. This cannot be undone. If the
 command is interrupted, run it again.`,
 	})
-	leave := newMigrationCommand((*operation.Migrate).Leave, command.Is{
+	leave := newMigrationCommand((*operation.Migrate).Leave, command.Spec{
 		IfMissing: "to remove what a deleted group has left, give --join, --ca-cert and --ca-key instead of --stack",
 	}, &cobra.Command{
 		Use:     "leave",
@@ -52,13 +52,13 @@ command then removes the members that the group has left behind.`,
 	return cmd
 }
 
-func newMigrationCommand(run func(*operation.Migrate, context.Context) (operation.Outcome, error), is command.Is, cmd *cobra.Command) *cobra.Command {
+func newMigrationCommand(run func(*operation.Migrate, context.Context) (operation.Outcome, error), spec command.Spec, cmd *cobra.Command) *cobra.Command {
 	var o operator.Flags
 	var m operation.Migrate
 	var ca operator.ExistingCA
 	name := cmd.Use
-	is.Changes, cmd.Example = command.AfterPrompt, "  etcd-appliance migrate "+name+" prod"
-	command.New(cmd, is, func(ctx context.Context, call *command.Call) error {
+	spec.Changes, cmd.Example = command.AfterPrompt, "  etcd-appliance migrate "+name+" prod"
+	command.New(cmd, spec, func(ctx context.Context, call *command.Call) error {
 		c, err := o.Config(call.Target)
 		if err != nil {
 			return err

@@ -35,7 +35,7 @@ instances then join. No existing member restarts, and clients keep their certifi
 
 The private key does not leave this machine. The certificates are stored in the archive.`,
 		Example: "  etcd-appliance migrate trust prod --ca-cert ca.crt --ca-key ca.key",
-	}, command.Is{Changes: command.Immediately}, func(ctx context.Context, call *command.Call) error {
+	}, command.Spec{Changes: command.NoPrompt}, func(ctx context.Context, call *command.Call) error {
 		c, key, err := openCAKey(ctx, call, &o)
 		if err != nil {
 			return err
@@ -109,7 +109,7 @@ names of one machine, and the two CA certificates. They are valid for a year. A 
 certificate grants full access to the cluster.`,
 		Example: "  etcd-appliance migrate cert --stack prod --dir /etc/etcd/pki 10.0.0.5",
 		Args:    cobra.MinimumNArgs(1),
-	}, command.Is{Changes: command.Immediately, Prints: command.Script}, func(ctx context.Context, call *command.Call) error {
+	}, command.Spec{Changes: command.NoPrompt, Prints: command.Script}, func(ctx context.Context, call *command.Call) error {
 		hosts, err := config.ParseJoin(strings.Join(call.Args, ","))
 		if err != nil {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("the command line %w", err), cli.HintOf(err)))

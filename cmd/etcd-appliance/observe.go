@@ -14,7 +14,7 @@ import (
 func newObserveCommand() *cobra.Command {
 	return command.New(&cobra.Command{
 		Use: "observe", Short: "print the result of a query for another machine", Hidden: true,
-	}, command.Is{As: command.Observer, Prints: command.Data, Endless: true}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Credentials: command.Observer, Prints: command.Data, Endless: true}, func(ctx context.Context, c *command.Call) error {
 		return relay.Respond(ctx, c.Out, c.Query, look.Survey(c.Target), look.Now(c.Target))
 	})
 }

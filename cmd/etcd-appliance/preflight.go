@@ -51,11 +51,11 @@ Without --to, it checks whether the group can join the cluster of --join: versio
 certificates, the members' hashes and settings, and the network in both directions. It
 prints the parameters that the stack needs. Run it on a machine of that cluster.`,
 		Example: "  etcd-appliance preflight prod --to 3.7\n  etcd-appliance preflight --join 10.0.0.5 --ca-cert ca.crt --ca-key ca.key",
-	}, command.Is{
-		Runs: command.InNetwork, As: command.Instance, Lists: true,
-		When: func(c *command.Call, is *command.Is) {
+	}, command.Spec{
+		Needs: command.Members, Credentials: command.Instance, Lists: true,
+		When: func(c *command.Call, spec *command.Spec) {
 			if !c.Command.Flags().Changed("to") { // the route is one of its checks
-				is.Runs = command.WithGroup
+				spec.Needs = command.AWS
 			}
 		},
 	}, func(ctx context.Context, call *command.Call) error {

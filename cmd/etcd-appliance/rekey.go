@@ -35,7 +35,7 @@ through Systems Manager. If you interrupt the command, run it again to resume.
 With --cancel, the same command takes a step back that no member has begun.`,
 		Example: "  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab\n" +
 			"  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab --close-old",
-	}, command.Is{Runs: command.InNetwork, As: command.Observer, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
 		return f.Rekey(ctx, c, newKey, closeOld)
 	})
 	flags := cmd.Flags()

@@ -34,7 +34,7 @@ if the instance may have the only copy of a write.`,
 			return nil
 		},
 		ValidArgsFunction: command.CompleteInstances,
-	}, command.Is{Changes: command.AfterPrompt, IsArgument: states.IsInstanceID, HasPublicArgs: true}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Changes: command.AfterPrompt, IsArgument: states.IsInstanceID, HasPublicArgs: true}, func(ctx context.Context, c *command.Call) error {
 		settings, err := c.GroupConfig(ctx)
 		if err != nil {
 			return err

@@ -32,14 +32,14 @@ created with one are ignored: they belong to the client that renews it.`,
 		Example: "  etcd-appliance revert prod --prefix /app/ --at '2026-12-17 10:32'\n" +
 			"  etcd-appliance revert prod --match '/services/*/config' --only-deleted --at 90m --yes",
 		Args: operator.CheckURL,
-	}, command.Is{
-		Runs: command.InNetwork, As: command.Instance, Changes: command.Immediately, Prints: command.Data, IsArgument: command.IsURL,
-		When: func(c *command.Call, is *command.Is) {
+	}, command.Spec{
+		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Prints: command.Data, IsArgument: command.IsURL,
+		When: func(c *command.Call, spec *command.Spec) {
 			if c.Flag("yes") == "true" && c.Flag("dry-run")+c.Flag("json") == "" {
 				_ = c.Command.Flags().Set("apply", "true") // every release knows this one
 			}
 			if !r.Apply {
-				is.Changes = command.Nothing
+				spec.Changes = command.Nothing
 			}
 		},
 	}, func(ctx context.Context, c *command.Call) error {

@@ -60,11 +60,11 @@ Requires permissions to describe the group and its instances, to tag the group
 or terminate its instances, and to read the --bucket, if any. Without --stack,
 the hosted zone must be resolvable and the client ports reachable.`,
 		Example: "  etcd-appliance roll prod --to 3.7\n  etcd-appliance roll prod --to 3.7 --replace",
-	}, command.Is{
-		Runs: command.InNetwork, As: command.Observer, Changes: command.AfterPrompt, Prints: command.Data,
-		When: func(_ *command.Call, is *command.Is) {
+	}, command.Spec{
+		Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt, Prints: command.Data,
+		When: func(_ *command.Call, spec *command.Spec) {
 			if !f.replace { // the instance role may set the version tag
-				is.As = command.Instance
+				spec.Credentials = command.Instance
 			}
 		},
 	}, f.run)

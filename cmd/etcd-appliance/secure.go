@@ -29,7 +29,7 @@ Requires permissions to describe the group and its instances, and to tag the
 group. Ctrl-C does not cancel the change. Run the same command again to follow
 its progress, or with --cancel to take it back before a member has restarted.`,
 		Example: "  etcd-appliance secure prod --authority-key alias/etcd-prod\n  etcd-appliance secure prod --close-http",
-	}, command.Is{Runs: command.InNetwork, As: command.Observer, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
 		return f.Secure(ctx, c, closeHTTP)
 	})
 	cmd.Flags().BoolVar(&closeHTTP, "close-http", false, "refuse clients that use plain HTTP")

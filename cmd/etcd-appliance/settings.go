@@ -34,7 +34,7 @@ func newSettingsCommand() *cobra.Command {
 outputs, and the variables of its daemons. To change a parameter, run update with
 --set NAME=VALUE.`,
 		Example: "  etcd-appliance settings prod --all",
-	}, command.Is{Runs: command.OnStack, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Stack, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		s, err := readSettings(ctx, c)
 		if err != nil {
 			return err

@@ -32,7 +32,7 @@ func newSlowCommand() *cobra.Command {
 first: disks, the network, large requests, defragmentation and, on an instance,
 its CPU. The command is read-only. Run it while the cluster is slow.`,
 		Example: "  etcd-appliance slow prod --for 1m",
-	}, command.Is{Runs: command.InNetwork, As: command.Instance}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Members, Credentials: command.Instance}, func(ctx context.Context, c *command.Call) error {
 		if measure < time.Second {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("--for %s is too short", measure), "measure for at least 1s"))
 		}

@@ -33,7 +33,7 @@ or --revision. This also works for a deleted cluster. etcdutl of the cluster's
 version or later can read the file.`,
 		Example: "  etcd-appliance snapshot save --stack prod prod.db\n  etcd-appliance snapshot save --stack prod --at 90m before.db",
 		Args:    cobra.ExactArgs(1),
-	}, command.Is{Runs: command.InArchive}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Archive}, func(ctx context.Context, c *command.Call) error {
 		if settings, err := c.Config(); err == nil && settings.Archive == "" {
 			return cli.WithHint(errors.New("no cluster with an archive is specified"),
 				"add --stack; without an archive, run etcdctl snapshot save on a machine with a route to the members")
@@ -71,8 +71,8 @@ instance then starts alone, and the others join after you approve the data. The
 old data remains on the instances and in the archive.`,
 		Example: "  etcd-appliance snapshot restore --stack prod prod.db",
 		Args:    cobra.ExactArgs(1),
-	}, command.Is{
-		Runs: command.OnInstance, As: command.Instance, Changes: command.AfterPrompt, Send: snapshot.Send,
+	}, command.Spec{
+		Needs: command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Send: snapshot.Send,
 	}, func(ctx context.Context, c *command.Call) error {
 		r.Version, r.Terminal = c.Version(), c.Terminal
 		return c.End(r.RestoreHere(ctx, c.Target, request, c.Args))

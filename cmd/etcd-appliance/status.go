@@ -34,11 +34,11 @@ the other daemons if they are reachable, and any member whose health is unknown.
 
 The exit code is 1 if the cluster has a problem or the daemon does not respond.`,
 		Example: "  etcd-appliance status prod --watch",
-	}, command.Is{
-		Runs: command.InCloudWatch, As: command.Instance, Lists: true,
-		When: func(_ *command.Call, is *command.Is) {
+	}, command.Spec{
+		Needs: command.LogGroup, Credentials: command.Instance, Lists: true,
+		When: func(_ *command.Call, spec *command.Spec) {
 			if watch {
-				is.Endless, is.Prints = true, command.Data
+				spec.Endless, spec.Prints = true, command.Data
 			}
 		},
 	}, func(ctx context.Context, c *command.Call) error {

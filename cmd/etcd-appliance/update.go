@@ -24,7 +24,7 @@ The command refuses to replace a resource on which the data depends.`,
 			"  etcd-appliance update prod --etcd-arg=--quota-backend-bytes=8G --volume-size 40\n" +
 			"  etcd-appliance update prod --image latest --release self\n" +
 			"  etcd-appliance update prod --cancel",
-	}, command.Is{Runs: command.OnStack, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
 		r.Name = c.Name
 		return c.Session().Update(ctx, r.WithParameters(c.Command.Flags()))
 	})

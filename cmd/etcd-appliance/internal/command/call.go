@@ -20,7 +20,7 @@ import (
 
 // Call is one run of a command.
 type Call struct {
-	*operator.Target // nil for [OnStack] and [InAccount]
+	*operator.Target // nil for [Stack] and [Account]
 	*operator.Terminal
 	Command *cobra.Command
 	Args    []string // without the name of the cluster
@@ -40,7 +40,7 @@ type Call struct {
 	// Query is what an [Observer] is to print on an instance, instead of doing its work.
 	Query string
 
-	is     Is
+	spec   Spec
 	record *record // nil until its start is recorded
 }
 
@@ -81,7 +81,7 @@ func (c *Call) start(run Run) error {
 	if stop(); err != nil {
 		return err
 	}
-	if !c.is.Endless {
+	if !c.spec.Endless {
 		ctx, stop = operator.Pace(ctx, c.Terminal, map[bool]time.Duration{false: silence, true: silenceIfSent}[c.isSent()])
 		defer stop()
 	}
@@ -99,7 +99,7 @@ func (c *Call) start(run Run) error {
 }
 
 func (c *Call) parseOwnWords() (isHelp bool, err error) {
-	if !c.is.PassesOn {
+	if !c.spec.PassesOn {
 		return false, nil
 	}
 	cmd := c.Command
@@ -118,19 +118,19 @@ func (c *Call) parseOwnWords() (isHelp bool, err error) {
 // openTerminal applies the flags and the kind of output. It returns the plan that --json collects, if any.
 func (c *Call) openTerminal() (plan *collectedPlan) {
 	c.JSON = c.Flag("json") == "true"
-	if c.JSON && (c.is.Changes != Nothing || !c.is.Lists) {
+	if c.JSON && (c.spec.Changes != Nothing || !c.spec.Lists) {
 		plan = &collectedPlan{out: c.Out}
 		c.Out, c.JSON = plan, false
 		_ = c.Command.Flags().Set("dry-run", "true") // the flag exists
 	}
 	c.DryRun = c.Flag("dry-run") == "true"
 	c.Yes = c.Flag("yes") == "true" && !c.DryRun
-	if !c.is.Endless { // its log is escaped, and has colours on a terminal
+	if !c.spec.Endless { // its log is escaped, and has colours on a terminal
 		c.Err = cli.PrintableWriter{To: completing{c, c.Err}}
 	}
 	switch {
-	case c.JSON || c.Query != "" || c.is.Prints == Data:
-	case c.is.Prints == Script:
+	case c.JSON || c.Query != "" || c.spec.Prints == Data:
+	case c.spec.Prints == Script:
 		c.Out = cli.PrintableWriter{To: c.Out}
 	default:
 		c.Out = cli.PrintableWriter{To: completing{c, c.Out}}
@@ -138,17 +138,19 @@ func (c *Call) openTerminal() (plan *collectedPlan) {
 	return plan
 }
 
-func (c *Call) isSent() bool { return c.NotHere != nil && (c.is.Send != nil || c.is.As == Instance) }
+func (c *Call) isSent() bool {
+	return c.NotHere != nil && (c.spec.Send != nil || c.spec.Credentials == Instance)
+}
 
 // dispatch runs a command where it can run. One that is sent is recorded there.
 func (c *Call) dispatch(ctx context.Context, run Run) error {
 	switch {
 	case c.NotHere == nil:
-	case c.is.Send != nil:
-		return c.is.Send(ctx, c)
-	case c.is.As == Instance:
+	case c.spec.Send != nil:
+		return c.spec.Send(ctx, c)
+	case c.spec.Credentials == Instance:
 		return c.Send(ctx, c.Out, c.Line())
-	case c.is.As == Caller:
+	case c.spec.Credentials == Caller:
 		return c.refuseToSend("it needs your own AWS permissions")
 	default:
 		if err := c.findObserver(ctx); err != nil {
@@ -175,7 +177,7 @@ func (c *Call) explain(err error) error {
 	return err
 }
 
-// Session returns the session of a command that runs [OnStack] or [InAccount].
+// Session returns the session of a command that needs [Stack] or [Account].
 func (c *Call) Session() *lifecycle.Session {
 	return &lifecycle.Session{Version: c.Version(), Yes: c.Yes, DryRun: c.DryRun, In: c.In, Out: c.Out, Record: c.RecordIn}
 }

@@ -22,46 +22,46 @@ const Declared = "declared"
 const needsName = "needs-name" // another one
 
 // New gives a command the flags and the behaviour that follow from its declaration.
-func New(cmd *cobra.Command, is Is, run Run) *cobra.Command {
+func New(cmd *cobra.Command, spec Spec, run Run) *cobra.Command {
 	cmd.Annotations = map[string]string{Declared: "yes"}
-	if is.NeedsName {
+	if spec.NeedsName {
 		cmd.Annotations[needsName] = "yes"
 	}
-	is.addFlags(cmd)
-	is.addArgs(cmd)
-	cmd.DisableFlagParsing = is.PassesOn
+	spec.addFlags(cmd)
+	spec.addArgs(cmd)
+	cmd.DisableFlagParsing = spec.PassesOn
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c := &Call{Command: cmd, Args: args, is: is}
+		c := &Call{Command: cmd, Args: args, spec: spec}
 		return c.explain(c.start(run))
 	}
 	return cmd
 }
 
-func (is *Is) addFlags(cmd *cobra.Command) {
+func (spec *Spec) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	if is.Runs != InAccount {
+	if spec.Needs != Account {
 		flags.String("stack", "", "`name` of the cluster, its stack or its group (default: "+config.StackVariable+")")
 		_ = cmd.RegisterFlagCompletionFunc("stack", completeClusters) // the flag exists
 	}
-	if is.NeedsName {
+	if spec.NeedsName {
 		flags.Lookup("stack").Usage = "`name` of the cluster, instead of the argument"
 	}
-	if is.As != Caller {
+	if spec.Credentials != Caller {
 		flags.String("instance", "", "`ID` of the instance on which to run the command (default: chosen if one is needed)")
 		_ = cmd.RegisterFlagCompletionFunc("instance", CompleteInstances)
 	}
-	if is.As == Observer {
+	if spec.Credentials == Observer {
 		AddQueryFlag(flags)
 	}
-	if is.Changes != Nothing {
+	if spec.Changes != Nothing {
 		flags.Bool("yes", false, "do not ask for confirmation")
 		flags.Bool("dry-run", false, "show the plan, and change nothing")
 	}
 	switch {
-	case is.Lists:
+	case spec.Lists:
 		flags.Bool("json", false, "print JSON")
-	case is.Changes != Nothing:
+	case spec.Changes != Nothing:
 		flags.Bool("json", false, "like --dry-run, but print the plan as JSON")
 	}
 	flags.VisitAll(func(f *pflag.Flag) { cli.Common.Set(flags, f.Name) })
@@ -79,20 +79,20 @@ var (
 )
 
 // addArgs lets the first argument name the cluster, unless the command has its own.
-func (is *Is) addArgs(cmd *cobra.Command) {
+func (spec *Spec) addArgs(cmd *cobra.Command) {
 	own := cmd.Args
-	if own == nil && is.Runs != InAccount {
-		is.IsArgument = func(string) bool { return false }
+	if own == nil && spec.Needs != Account {
+		spec.IsArgument = func(string) bool { return false }
 		cmd.Use += " [CLUSTER]"
 	}
-	if is.IsArgument != nil && cmd.ValidArgsFunction == nil {
+	if spec.IsArgument != nil && cmd.ValidArgsFunction == nil {
 		cmd.ValidArgsFunction = completeClusters
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if err := checkTimes(cmd.Flags(), args); err != nil || is.PassesOn {
+		if err := checkTimes(cmd.Flags(), args); err != nil || spec.PassesOn {
 			return err
 		}
-		switch _, args = is.cutName(args); {
+		switch _, args = spec.cutName(args); {
 		case own != nil:
 			return own(cmd, args)
 		case len(args) > 0:
@@ -103,14 +103,14 @@ func (is *Is) addArgs(cmd *cobra.Command) {
 }
 
 // cutName separates the name of a cluster from the other arguments.
-func (is *Is) cutName(args []string) (name string, rest []string) {
-	if len(args) == 0 || is.IsArgument == nil || is.IsArgument(args[0]) {
+func (spec *Spec) cutName(args []string) (name string, rest []string) {
+	if len(args) == 0 || spec.IsArgument == nil || spec.IsArgument(args[0]) {
 		return "", args
 	}
 	return args[0], args[1:]
 }
 
-// IsURL is [Is.IsArgument] for the optional URL of an archive, also a malformed one.
+// IsURL is [Spec.IsArgument] for the optional URL of an archive, also a malformed one.
 func IsURL(word string) bool { return !stackName.MatchString(word) }
 
 // checkTimes notices a date and a time without quotes, which a shell passes as two words.
@@ -126,7 +126,7 @@ func checkTimes(flags *pflag.FlagSet, args []string) (err error) {
 	return err
 }
 
-// ownWords separates the flags of a command that [Is.PassesOn] from the words for the other program.
+// ownWords separates the flags of a command that [Spec.PassesOn] from the words for the other program.
 func ownWords(flags *pflag.FlagSet, words []string) (own, others []string) {
 	for i := 0; i < len(words); i++ {
 		text, isFlag := strings.CutPrefix(words[i], "--")

@@ -14,22 +14,22 @@ import (
 )
 
 // call returns the call that a command line makes, without running it.
-func call(t *testing.T, is Is, line string) (c *Call) {
+func call(t *testing.T, spec Spec, line string) (c *Call) {
 	t.Helper()
 	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"})
 	AddAccountFlags(root)
-	cmd := New(&cobra.Command{Use: "revert", Args: cobra.ArbitraryArgs}, is, nil)
+	cmd := New(&cobra.Command{Use: "revert", Args: cobra.ArbitraryArgs}, spec, nil)
 	new(operator.EtcdFlags).Add(cmd.Flags())
 	cmd.Flags().Var(new(operator.Repeated), "prefix", "")
 	new(operator.PastTime).Add(cmd.Flags(), "at", "")
 	cli.Public.Set(cmd.Flags(), "at")
 	kept := &cobra.Command{Use: "kept"}
-	kept.AddCommand(New(&cobra.Command{Use: "diff"}, Is{}, nil))
-	root.AddCommand(cmd, kept, New(&cobra.Command{Use: "create"}, Is{NeedsName: true}, nil), &cobra.Command{Use: "version"})
+	kept.AddCommand(New(&cobra.Command{Use: "diff"}, Spec{}, nil))
+	root.AddCommand(cmd, kept, New(&cobra.Command{Use: "create"}, Spec{NeedsName: true}, nil), &cobra.Command{Use: "version"})
 	if err := cmd.ParseFlags(strings.Fields(line)); err != nil {
 		t.Fatal(err)
 	}
-	return &Call{Command: cmd, Args: cmd.Flags().Args(), is: is, Name: "prod"}
+	return &Call{Command: cmd, Args: cmd.Flags().Args(), spec: spec, Name: "prod"}
 }
 
 func TestSend_OmitsSecretsAndLocalFiles(t *testing.T) {
@@ -40,7 +40,7 @@ func TestSend_OmitsSecretsAndLocalFiles(t *testing.T) {
 		{typed: "--key key.pem", sent: "revert --key=key.pem", refusal: "--key names a file"},
 		{typed: strings.Repeat("'", 9000), sent: "revert " + strings.Repeat("'", 9000), refusal: "longer than"},
 	} {
-		call := call(t, Is{As: Instance, Changes: Immediately}, c.typed)
+		call := call(t, Spec{Credentials: Instance, Changes: NoPrompt}, c.typed)
 		line := call.Line()
 		why := unsendable(call.Command.Flags(), line)
 		if got := strings.Join(line, " "); got != c.sent || !strings.Contains(why, c.refusal) || (why == "") != (c.refusal == "") {
@@ -51,13 +51,13 @@ func TestSend_OmitsSecretsAndLocalFiles(t *testing.T) {
 
 func TestRecord_NamesNoKey(t *testing.T) {
 	const want = "revert --at 10m --yes"
-	if got := call(t, Is{Changes: Immediately}, "--prefix /secret --user root:secret --at 10m --yes /key").publicLine(); got != want {
+	if got := call(t, Spec{Changes: NoPrompt}, "--prefix /secret --user root:secret --at 10m --yes /key").publicLine(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestComplete_NamesAccountAndCluster(t *testing.T) {
-	c := call(t, Is{}, "--region eu-west-1")
+	c := call(t, Spec{}, "--region eu-west-1")
 	for text, want := range map[string]string{
 		"run `etcd-appliance kept diff X`; etcd-appliance is a program": "run `etcd-appliance --region eu-west-1 kept diff --stack prod X`; etcd-appliance is a program",
 		"etcd-appliance revert, or etcd-appliance revert --stack a":     "etcd-appliance --region eu-west-1 revert --stack prod, or etcd-appliance --region eu-west-1 revert --stack a",
@@ -75,7 +75,7 @@ func TestComplete_NamesAccountAndCluster(t *testing.T) {
 }
 
 func TestOwnWords_LeavesTheRestToTheOtherProgram(t *testing.T) {
-	flags := New(&cobra.Command{Use: "etcdctl"}, Is{Changes: AfterPrompt}, nil).Flags()
+	flags := New(&cobra.Command{Use: "etcdctl"}, Spec{Changes: AfterPrompt}, nil).Flags()
 	for line, want := range map[string]string{
 		"--stack prod get /a --prefix":   "[--stack prod] [get /a --prefix]",
 		"get /a --yes --stack=prod -w j": "[--yes --stack=prod] [get /a -w j]",
@@ -90,7 +90,7 @@ func TestOwnWords_LeavesTheRestToTheOtherProgram(t *testing.T) {
 
 func TestJSON_IsADryRunDespiteYes(t *testing.T) {
 	var out bytes.Buffer
-	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"}, New(&cobra.Command{Use: "wipe"}, Is{Runs: OnStack, Changes: AfterPrompt}, func(ctx context.Context, c *Call) error {
+	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"}, New(&cobra.Command{Use: "wipe"}, Spec{Needs: Stack, Changes: AfterPrompt}, func(ctx context.Context, c *Call) error {
 		c.Show("Loses", "a")
 		c.Show("", "b")
 		if c.Confirm(ctx, "Wipe?") {

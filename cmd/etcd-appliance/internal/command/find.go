@@ -18,16 +18,16 @@ import (
 
 // find resolves the target of a call, and decides whether this machine is its place.
 func (c *Call) find(ctx context.Context) (err error) {
-	if c.is.Runs == InAccount {
+	if c.spec.Needs == Account {
 		return nil
 	}
 	if err := c.findName(ctx); err != nil {
 		return err
 	}
 	switch flags := c.Command.Flags(); {
-	case c.is.Runs == OnStack && c.Name == "":
+	case c.spec.Needs == Stack && c.Name == "":
 		return cli.UsageError(cli.WithHint(errors.New("no stack specified"), "add its name: "+c.Command.CommandPath()+" NAME"))
-	case c.is.Runs == OnStack:
+	case c.spec.Needs == Stack:
 	case c.Name == "":
 		c.Target = operator.Here(flags)
 	default:
@@ -36,8 +36,8 @@ func (c *Call) find(ctx context.Context) (err error) {
 		}
 	}
 	c.Query = c.Flag(relay.QueryFlag)
-	if c.is.When != nil {
-		c.is.When(c, &c.is)
+	if c.spec.When != nil {
+		c.spec.When(c, &c.spec)
 	}
 	if c.Target != nil {
 		c.NotHere, err = c.locate(ctx)
@@ -48,13 +48,13 @@ func (c *Call) find(ctx context.Context) (err error) {
 // findName ignores the variable if the command line names a cluster in any way, which may be another one.
 func (c *Call) findName(ctx context.Context) (err error) {
 	flags := c.Command.Flags()
-	c.Name, c.Args = c.is.cutName(c.Args)
+	c.Name, c.Args = c.spec.cutName(c.Args)
 	if given := c.Flag("stack"); c.Name != "" && flags.Changed("stack") && given != c.Name {
 		return cli.UsageError(cli.WithHint(fmt.Errorf("the cluster is both %q and %q", c.Name, given), "name it once"))
 	}
 	c.Name = strings.TrimSpace(cmp.Or(c.Name, c.Flag("stack")))
 	c.IsNamed = c.Name != ""
-	mustName := c.is.NeedsName || c.is.Runs == OnStack && flags.Changed("stack")
+	mustName := c.spec.NeedsName || c.spec.Needs == Stack && flags.Changed("stack")
 	if !c.IsNamed && !mustName && cli.NamesCluster.Given(flags) == "" {
 		c.Name = strings.TrimSpace(os.Getenv(config.StackVariable))
 	}
@@ -64,7 +64,7 @@ func (c *Call) findName(ctx context.Context) (err error) {
 
 // locate returns why the command must run on an instance; nil if it need not.
 func (c *Call) locate(ctx context.Context) (notHere, err error) {
-	s, instance, place := c.Stack, c.Flag("instance"), c.is.Runs
+	s, instance, place := c.Stack, c.Flag("instance"), c.spec.Needs
 	switch {
 	case s == nil && (instance == "" || c.IsInstance(instance)):
 		return nil, nil
@@ -74,26 +74,26 @@ func (c *Call) locate(ctx context.Context) (notHere, err error) {
 		return nil, cli.UsageError(errors.New("on an instance of the cluster, --instance cannot name another"))
 	}
 	settings, err := c.Config()
-	if place == InNetwork && c.Flag("endpoints") != "" { // they can be a tunnel
-		place = WithGroup
+	if place == Members && c.Flag("endpoints") != "" { // they can be a tunnel
+		place = AWS
 	}
-	outlives := place == InCloudWatch && settings.LogGroup != "" || place == InArchive && settings.Archive != ""
+	outlives := place == LogGroup && settings.LogGroup != "" || place == Archive && settings.Archive != ""
 	switch hasInstances := len(s.Instances()) > 0; {
 	case err != nil:
 		return nil, err
 	case s.Group == "" && !outlives:
-		return nil, cli.WithHint(s.Missing(), cmp.Or(c.is.IfMissing, cli.HintOf(s.Missing())))
+		return nil, cli.WithHint(s.Missing(), cmp.Or(c.spec.IfMissing, cli.HintOf(s.Missing())))
 	case instance != "" && !s.Runs(instance):
 		return nil, cli.WithHint(fmt.Errorf("%s has no running instance %q", c.Name, instance), "use one of "+strings.Join(s.Instances(), ", "))
 	case instance != "":
 		return errors.New("--instance names another machine"), nil
-	case (place == InNetwork || place == OnInstance) && !hasInstances:
+	case (place == Members || place == Host) && !hasInstances:
 		return nil, cli.WithHint(fmt.Errorf("%s has no running instances", s.Group), "etcd-appliance events shows what happened")
-	case place == InCloudWatch && !outlives && hasInstances:
+	case place == LogGroup && !outlives && hasInstances:
 		return look.ErrNoLogGroup, nil
-	case place == OnInstance:
+	case place == Host:
 		return errors.New("this command requires access to an instance's disk"), nil
-	case place == InNetwork && !s.HasRoute(ctx, &settings):
+	case place == Members && !s.HasRoute(ctx, &settings):
 		return fmt.Errorf("this machine cannot reach any instance of %s on port %d", s.Group, settings.ClientPort), nil
 	}
 	return nil, nil

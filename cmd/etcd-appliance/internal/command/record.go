@@ -29,13 +29,13 @@ type record struct {
 }
 
 // RecordIn records the start of a command that changes something, and later its end. Without a log
-// group it records nothing more. A command that runs [OnStack] calls it once it knows the group.
+// group it records nothing more. A command that needs [Stack] calls it once it knows the group.
 func (c *Call) RecordIn(ctx context.Context, logGroup string) {
 	if c.record != nil { // its start must not arrive after the log group's deletion
 		c.warnUnrecorded(<-c.record.started)
 		c.record = nil
 	}
-	if logGroup == "" || c.is.Changes == Nothing || c.DryRun || c.Query != "" { // a query's sender records it
+	if logGroup == "" || c.spec.Changes == Nothing || c.DryRun || c.Query != "" { // a query's sender records it
 		return
 	}
 	r, line := &record{logGroup: logGroup, started: make(chan error, 1)}, c.publicLine()
@@ -99,7 +99,7 @@ func (c *Call) End(o operation.Outcome, err error) error {
 // publicLine returns the command line without what can be a key or a password.
 func (c *Call) publicLine() string {
 	words := c.path()
-	if c.is.HasPublicArgs {
+	if c.spec.HasPublicArgs {
 		words = append(words, c.Args...)
 	}
 	words = append(words, c.PublicWords...)

@@ -21,7 +21,7 @@ func (c *Call) Line(more ...string) []string { return c.line(c.Args, more) }
 // line omits what only this machine needs, and the flags with these names.
 func (c *Call) line(args, more []string, without ...string) []string {
 	without = append(without, "stack", "instance")
-	if c.is.Changes == Immediately { // earlier releases lack the flag
+	if c.spec.Changes == NoPrompt { // earlier releases lack the flag
 		without = append(without, "yes")
 	}
 	if !c.JSON { // this machine collects the plan
@@ -156,7 +156,7 @@ func (c *Call) findObserver(ctx context.Context) (err error) {
 // runThere returns the lines that run the same command on an instance.
 func (c *Call) runThere() string {
 	how, line := "log in, and run it there", "sudo"
-	if c.is.As != Instance {
+	if c.spec.Credentials != Instance {
 		how += " with your credentials in the environment, because the instance role lacks the permissions"
 		line += " --preserve-env"
 	}

@@ -4,12 +4,12 @@ package command
 
 import "context"
 
-// Is declares a command. The zero value reads the AWS API with the caller's permissions.
-type Is struct {
-	Runs    Place
-	As      Role
-	Changes Change
-	Prints  Output
+// Spec declares a command. The zero value reads the AWS API with the caller's permissions.
+type Spec struct {
+	Needs       Place
+	Credentials Role
+	Changes     Change
+	Prints      Output
 
 	Lists   bool // it has --json, which it handles itself unless it changes something
 	Endless bool // it runs until it is stopped, so its silence is no wait
@@ -25,7 +25,7 @@ type Is struct {
 	IfMissing string
 	// When corrects the declaration for the flags and arguments of a call. The declaration itself
 	// is the most that the command can be, because the flags follow from it.
-	When func(*Call, *Is)
+	When func(*Call, *Spec)
 	// Send runs instead of the command if this machine is not its place, and sends what it must.
 	Send Run
 }
@@ -38,13 +38,13 @@ type Place int
 
 // The places.
 const (
-	WithGroup    Place = iota // the AWS API, while the cluster exists
-	InArchive                 // the archive, which outlives the cluster
-	InCloudWatch              // the log group, which does too; without one, an instance
-	InNetwork                 // the client ports
-	OnInstance                // the disk or the daemon of an instance
-	OnStack                   // CloudFormation: it gets only the name of its cluster
-	InAccount                 // no cluster
+	AWS      Place = iota // the AWS API, while the cluster exists
+	Archive               // the archive, which outlives the cluster
+	LogGroup              // the log group, which does too; without one, an instance
+	Members               // the client ports
+	Host                  // the disk or the daemon of an instance
+	Stack                 // CloudFormation: it gets only the name of its cluster
+	Account               // no cluster
 )
 
 // Role is whose AWS permissions a command needs.
@@ -68,7 +68,7 @@ type Change int
 const (
 	Nothing     Change = iota
 	AfterPrompt        // it shows a plan, and has it confirmed
-	Immediately        // as its first release did; it shows its plan only in a dry run
+	NoPrompt           // it applies the change without confirmation, and shows its plan only in a dry run
 )
 
 // Output is what a command prints. Errors and notes are always [Text].
