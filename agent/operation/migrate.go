@@ -27,6 +27,7 @@ type Migrate struct {
 	Archived  bool // the group has an archive, whose writer watches a member
 
 	Person   Asked
+	Show     func(Line) // adds a line to the plan; nil: Person says its text
 	Clock    archive.Clock
 	Parallel func(n int, f func(int))
 
@@ -83,6 +84,15 @@ func (m *Migrate) confirm(ctx context.Context, question string) bool {
 	return m.Yes || m.Person.Confirm(ctx, question)
 }
 
+func (m *Migrate) show(label, format string, args ...any) {
+	line := Line{Label: label, Text: fmt.Sprintf(format, args...), Continues: label == ""}
+	if m.Show == nil {
+		m.Person.Say(line.String())
+		return
+	}
+	m.Show(line)
+}
+
 // Commit lets every instance become a voter.
 func (m *Migrate) Commit(ctx context.Context) (Outcome, error) {
 	s, g, err := m.observe(ctx)
@@ -97,9 +107,10 @@ func (m *Migrate) Commit(ctx context.Context) (Outcome, error) {
 	}
 	if s.Record.Phase != states.MigrationCommitted {
 		old, _ := states.ExternalVoters(s.External)
-		m.Person.Say(fmt.Sprintf("All %d instances become voters. The quorum is then %d of %d, of which the old machines have %d.\n"+
-			"From then on, deleting the group, its stack or the route to it can stop the cluster.\n"+
-			"To go back, run etcd-appliance migrate leave first.", g.Desired, states.Quorum(old+g.Desired), old+g.Desired, old))
+		m.show("Promotes", "all %d instances to voters. The quorum is then %d of %d, of which the old machines have %d.",
+			g.Desired, states.Quorum(old+g.Desired), old+g.Desired, old)
+		m.show(Warning, "from then on, deleting the group, its stack or the route to it can stop the cluster.\n"+
+			"To go back, run etcd-appliance migrate leave first.")
 		if !m.confirm(ctx, "Commit to the migration?") {
 			return Outcome{Declined: true}, nil
 		}
@@ -202,6 +213,7 @@ func (m *Migrate) Finish(ctx context.Context) (Outcome, error) {
 	if err := m.checkClients(ctx, "the external members", s.External, 0, hint); err != nil {
 		return Outcome{}, err
 	}
+	m.show("Removes", "%s from the cluster, after all %d instances have become voters", names(s.External), g.Desired)
 	if !m.confirm(ctx, fmt.Sprintf("Let all %d instances vote, and remove %s? This cannot be undone.", g.Desired, names(s.External))) {
 		return Outcome{Declined: true}, nil
 	}
@@ -277,14 +289,15 @@ func (m *Migrate) explainEnd(ctx context.Context, s *effects.Sides, g *GroupSize
 	return nil
 }
 
-const unseenRemoval = "warning: this command has not removed the last old member; " +
+const unseenRemoval = "this command has not removed the last old member; " +
 	"if --force-new-cluster has dropped it, the old machines may have writes that the cluster lacks"
 
 // recordFinished closes the record, which ends the leader's report of writes on the old machines. A
 // script cannot judge those, so --yes leaves the record to the leader, which closes it if it is safe.
 func (m *Migrate) recordFinished(ctx context.Context) error {
 	if !m.removedLast {
-		if m.Person.Say(unseenRemoval); m.Yes {
+		m.show(Warning, unseenRemoval)
+		if m.Yes {
 			return nil
 		}
 		if !m.Person.Confirm(ctx, "Give up writes that only the old machines have?") {

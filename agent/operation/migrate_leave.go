@@ -34,13 +34,16 @@ func (m *Migrate) Leave(ctx context.Context) (Outcome, error) {
 	if err := m.checkClients(ctx, "the instances", s.Group, own, hint); err != nil {
 		return Outcome{}, err
 	}
-	m.Person.Say("These members remain. Clients must use their addresses, and the archive ends:")
+	m.show("Keeps", "these members. Clients must use their addresses, and the archive ends:")
 	for i := range s.External {
-		m.Person.Say("  " + s.External[i].Name + " " + s.External[i].ClientURL + map[bool]string{false: " (unhealthy)"}[isHealthy(s.External[i])])
+		m.show("", "%s %s%s", s.External[i].Name, s.External[i].ClientURL, map[bool]string{false: " (unhealthy)"}[isHealthy(s.External[i])])
 	}
 	question := "Terminate all instances of " + g.Name + "?"
 	if m.Group == nil {
 		question = "Remove " + cmp.Or(names(s.Group), "no member") + ", and delete the daemons' keys?"
+		m.show("Removes", "%s, and the daemons' keys", cmp.Or(names(s.Group), "no member"))
+	} else {
+		m.show("Terminates", "all instances of %s, and deletes the daemons' keys", g.Name)
 	}
 	if !m.confirm(ctx, question) {
 		return Outcome{Declined: true}, nil

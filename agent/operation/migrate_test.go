@@ -195,7 +195,7 @@ func TestMigrate_OnlyAPersonGivesUpTheWritesOfDroppedMembers(t *testing.T) {
 		m := v.command()
 		v.members, v.record.Value, v.answer, m.Yes = v.instances, "committed old1", func() bool { return c.answer }, c.yes
 		_, err := m.Finish(t.Context())
-		if (err != nil) != c.refuses || !slices.Contains(v.said, unseenRemoval) || strings.Join(v.did, " ") != c.did {
+		if (err != nil) != c.refuses || !slices.Contains(v.said, Line{Label: Warning, Text: unseenRemoval}.String()) || strings.Join(v.did, " ") != c.did {
 			t.Errorf("%s: it said %q, did %q, and returned %v", name, v.said, v.did, err)
 		}
 	}

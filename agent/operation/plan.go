@@ -2,6 +2,7 @@ package operation
 
 import (
 	"errors"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -21,7 +22,9 @@ type Plan struct {
 	Unknown []string
 	// NeedsPerson says that the plan has a warning that cannot be confirmed in advance.
 	NeedsPerson bool
-	Text        string // all of it, for the operator
+	Time        time.Time // of the revision; zero if it is unknown
+	Lines       []Line    // all of it, for the operator
+	Text        string    // the lines, rendered
 
 	first    int64    // the revision at which the staged data starts; 0 if that does not matter
 	archived []uint64 // the clusters that it replaces if only the archive knows of them

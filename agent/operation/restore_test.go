@@ -77,7 +77,7 @@ func TestRestore_NamesTheUpgradeThatItsDataNeeds(t *testing.T) {
 	d := newDesk(t)
 	d.daemon.Wanted = states.MinorVersion{Major: 3, Minor: 6}
 	d.expect(d.restore(d.file("one", true)), "", 1)
-	if want := "Upgrades  etcd from 3.6 to 3.7"; !strings.Contains(d.plan.Text, want) {
+	if want := "Upgrades   etcd from 3.6 to 3.7"; !strings.Contains(d.plan.Text, want) {
 		t.Errorf("want %q in:\n%s", want, d.plan.Text)
 	}
 }

@@ -126,7 +126,7 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *rel
 	case grants.Obstacle != "":
 		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
 			"omit --enforce, and see docs/identity.md#enable-authentication")
-	case grants.IsEnforced && c.StopsAt(f.Grant()):
+	case grants.IsEnforced && c.StopsAt("Admits", f.Grant()):
 		return settings, operator.ErrCanceled
 	case grants.IsEnforced:
 		return settings, nil

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -56,8 +55,8 @@ for 24 hours, even if you remove the role.`,
 		switch {
 		case role == "":
 			return listRoles(ctx, roles, c.JSON)
-		case c.StopsAt(fmt.Sprintf("%s then gets certificates for %s.", role, cmp.Or(user, "no user"))):
-			return nil
+		case c.DryRun:
+			return roles.Plan(ctx, c.Terminal, role, user)
 		}
 		return roles.Set(ctx, role, user)
 	})

@@ -49,9 +49,10 @@ Manager on the instance that etcd-appliance template drill-host creates.`,
 		if err := d.Check(ctx); err != nil {
 			return fmt.Errorf("the drill has not started: %w", err)
 		}
-		fmt.Fprintf(o.Out, "The drill writes keys under %s, and runs these steps on the group %s in %s:\n", drill.Prefix, o.Config.Group, o.AWS.Region)
+		c.Show("Writes", "keys under %s", drill.Prefix)
+		c.Show("Runs", "these steps on the group %s in %s, which replace all its instances:", o.Config.Group, o.AWS.Region)
 		for n, act := range d.Program() {
-			fmt.Fprintf(o.Out, "  %d. %s\n", n+1, act.Title)
+			c.Show("", "%d. %s", n+1, act.Title)
 		}
 		if !c.Confirm(ctx, "All instances will be replaced. Start?") {
 			return operator.ErrCanceled

@@ -35,6 +35,7 @@ a copy. Otherwise it keeps the data, and reports data_kept until you delete it.`
 	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data directory (default: the daemon's)")
 	cmd.PersistentFlags().StringVar(&k.location, "archive", "", "s3://BUCKET/PREFIX (default: the daemon's)")
 	cli.Manual.Set(cmd.PersistentFlags(), "data-dir", "archive")
+	cli.Selects.Set(cmd.PersistentFlags(), "archive")
 	for _, mark := range []cli.Mark{cli.LocalFile, cli.NamesCluster, cli.NeedsNoAWS} {
 		mark.Set(cmd.PersistentFlags(), "data-dir")
 	}
@@ -187,9 +188,9 @@ func (k *keptData) confirmDeletion(ctx context.Context, c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "%s (%s): %s.\n", cli.Escaped(item.name), item.where(), item.state())
+	c.Show("Deletes", "%s (%s): %s.", cli.Escaped(item.name), item.where(), item.state())
 	if !c.Confirm(ctx, "Delete this data?") {
-		return cli.WithHint(errors.New("nothing was deleted"), "answer y, or add --yes")
+		return operator.ErrCanceled
 	}
 	return k.delete(ctx, c.Out, item)
 }

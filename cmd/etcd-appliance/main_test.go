@@ -29,7 +29,7 @@ func TestCommandLine_ExitCodesAndOutput(t *testing.T) {
 		{[]string{"rum"}, cli.ExitUsage, "etcd-appliance: unknown command \"rum\"\netcd-appliance: hint: did you mean \"run\"?\n"},
 		{[]string{"craete", "--stack", "prod"}, cli.ExitUsage, "unknown command \"craete\"\netcd-appliance: hint: did you mean \"create\"?\n"},
 		{[]string{"delete", "--yes"}, cli.ExitUsage, "no stack specified"},
-		{[]string{"update", "--stack", ""}, cli.ExitUsage, "no stack specified"},
+		{[]string{"update", "--stack", ""}, cli.ExitUsage, "flag --stack is empty"},
 		{[]string{"demo", "--plain"}, cli.ExitUsage, "hint: run etcd-appliance-dev demo\n"},
 		{[]string{"run", "x"}, cli.ExitUsage, "hint: etcd-appliance run --help shows how it is used\n"},
 		{[]string{"run", "--hostedzone=x"}, cli.ExitUsage,

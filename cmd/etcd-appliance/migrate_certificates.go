@@ -54,7 +54,7 @@ The private key does not leave this machine. The certificates are stored in the 
 		if err := preflight.Report(call.Out, checks, false); err != nil {
 			return fmt.Errorf("%w: nothing was changed", err)
 		}
-		if call.StopsAt("The existing cluster and the group then trust each other, and the instances join.") {
+		if call.StopsAt("Signs", "the group's CA, so that the existing cluster and the group trust each other, and the instances join") {
 			return nil
 		}
 		if err := connect.CrossTrustIn(c.Archive).Write(ctx, c.ArchiveKey, key, c.ClusterName, trust); err != nil {
@@ -118,7 +118,7 @@ certificate grants full access to the cluster.`,
 		if err != nil {
 			return err
 		}
-		if call.StopsAt(fmt.Sprintf("%s then gets certificates with full access for a year, in %s.", strings.Join(hosts, ", "), dir)) {
+		if call.StopsAt("Issues", fmt.Sprintf("certificates for %s with full access for a year, in %s", strings.Join(hosts, ", "), dir)) {
 			return nil
 		}
 		if err := issueExternal(ctx, key, c.ClusterName, hosts, dir); err != nil {

@@ -35,11 +35,15 @@ created with one are ignored: they belong to the client that renews it.`,
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Prints: command.Data, IsArgument: command.IsURL,
 		When: func(c *command.Call, spec *command.Spec) {
-			if c.Flag("yes") == "true" && c.Flag("dry-run")+c.Flag("json") == "" {
-				_ = c.Command.Flags().Set("apply", "true") // every release knows this one
-			}
-			if !r.Apply {
-				spec.Changes = command.Nothing
+			flags, isDryRun := c.Command.Flags(), c.Flag("dry-run") == "true" || c.Flag("json") == "true"
+			switch {
+			case isDryRun && r.Apply:
+				_ = flags.Set("yes", "true") // the flag exists, and the dry run then says that it has no effect
+			case isDryRun:
+			case c.Flag("yes") == "true":
+				_ = flags.Set("apply", "true") // every release knows this one
+			case !r.Apply:
+				spec.Changes = command.Nothing // a preview is not recorded
 			}
 		},
 	}, func(ctx context.Context, c *command.Call) error {

@@ -169,7 +169,7 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 	if call.Query != "" {
 		return roll.Respond(ctx, &o, out, call.Query)
 	}
-	if f.cancel && call.StopsAt("The group's tag is set back to the version that all members run.") {
+	if f.cancel && call.StopsAt("Sets", "the group's tag back to the version that all members run") {
 		return nil
 	}
 	if f.cancel {
@@ -182,7 +182,7 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 	if err := f.check(ctx, groups, &o); err != nil {
 		return err
 	}
-	if plan := f.plan(c.Group); call.StopsAt(plan+".") || !call.Confirm(ctx, plan+"?") {
+	if plan := f.plan(c.Group); call.StopsAt("Upgrades", plan) || !call.Confirm(ctx, "Upgrade "+plan+"?") {
 		return operator.ErrCanceled
 	}
 	if operator.IsTerminal(out) {
@@ -213,7 +213,7 @@ func (f *rollFlags) plan(group string) string {
 	if f.replace {
 		how = "by terminating its instances one at a time"
 	}
-	return fmt.Sprintf("Upgrade the group %s to etcd %s %s", group, f.to, how)
+	return fmt.Sprintf("the group %s to etcd %s %s", group, f.to, how)
 }
 
 // check checks the groups before the operator is asked for confirmation. Each must exist. With

@@ -10,6 +10,7 @@ const (
 	Common       Mark = "common"        // many commands have it, so the help lists it after their own
 	Manual       Mark = "manual"        // --stack supplies its value, so the help lists it last
 	NamesCluster Mark = "names-cluster" // the variable for --stack may then name another cluster
+	Selects      Mark = "selects"       // it names another target, so like NamesCluster it must not be empty
 	NeedsNoAWS   Mark = "needs-no-aws"  // with it, a command may work without credentials
 	LocalFile    Mark = "local-file"    // no other machine can read its value
 	Secret       Mark = "secret"        // its value may contain a password

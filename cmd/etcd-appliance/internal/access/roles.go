@@ -1,11 +1,14 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
@@ -29,6 +32,33 @@ func (a *Roles) Read(ctx context.Context) ([]effects.EtcdKey, error) {
 		return nil, cli.WithHint(fmt.Errorf("read the allowed roles: %w", err), "specify a running member with --endpoints")
 	}
 	return keys, nil
+}
+
+// Plan shows what [Roles.Set] would do, for a dry run.
+func (a *Roles) Plan(ctx context.Context, t *operator.Terminal, role issuer.Role, user string) error {
+	keys, err := a.Read(ctx)
+	if err != nil {
+		return err
+	}
+	current := ""
+	if n := slices.IndexFunc(keys, func(k effects.EtcdKey) bool { return k.Key == role.Key() }); n >= 0 {
+		current = keys[n].Value
+	}
+	warning, err := a.warning(ctx, user)
+	switch {
+	case err != nil:
+		return err
+	case current == user:
+		t.Say(fmt.Sprintf("Nothing to change: %s gets certificates for %s.", role, cmp.Or(user, "no user")))
+	case user == "":
+		t.StopsAt("Removes", fmt.Sprintf("%s, which then gets no certificates", role))
+	default:
+		t.StopsAt("Allows", fmt.Sprintf("%s, which then gets certificates for %s", role, user))
+	}
+	if warning != "" {
+		t.Show("Warning", "%s", strings.TrimSpace(warning))
+	}
+	return nil
 }
 
 // Set writes the user of a role, or deletes it if there is none.

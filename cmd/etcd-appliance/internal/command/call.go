@@ -5,12 +5,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
@@ -75,7 +78,7 @@ func (c *Call) start(run Run) error {
 		return err
 	}
 	ctx := signIn(cmd)
-	c.Terminal = &operator.Terminal{In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr()}
+	c.Terminal = &operator.Terminal{In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr(), Identify: c.identifier()}
 	finding, stop := operator.Pace(ctx, &operator.Terminal{Err: c.Err}, silence)
 	err := c.find(finding)
 	if stop(); err != nil {
@@ -85,15 +88,11 @@ func (c *Call) start(run Run) error {
 		ctx, stop = operator.Pace(ctx, c.Terminal, map[bool]time.Duration{false: silence, true: silenceIfSent}[c.isSent()])
 		defer stop()
 	}
-	plan := c.openTerminal()
-	err = c.dispatch(ctx, run)
-	if c.HasStopped() {
-		c.Say(operator.DryRunLine)
-		err = nil // the command has taken it for a no
-	}
+	planOut := c.openTerminal()
+	err = c.Conclude(c.dispatch(ctx, run))
 	c.recordEnd(ctx, err)
-	if plan != nil && err == nil {
-		return plan.print(c)
+	if planOut != nil && err == nil {
+		return c.printPlan(ctx, planOut)
 	}
 	return err
 }
@@ -105,7 +104,7 @@ func (c *Call) parseOwnWords() (isHelp bool, err error) {
 	cmd := c.Command
 	cmd.InheritedFlags() // adds them to Flags
 	own, others := ownWords(cmd.Flags(), c.Args)
-	if err := cmp.Or(cmd.Flags().Parse(own), checkAccount(cmd)); err != nil {
+	if err := cmp.Or(cmd.Flags().Parse(own), checkAccount(cmd), checkNames(cmd.Flags(), nil), c.spec.checkSwitches(cmd.Flags())); err != nil {
 		return false, cli.UsageError(err)
 	}
 	if c.Args = others; len(others) == 0 || slices.Equal(others, []string{"-h"}) {
@@ -115,13 +114,20 @@ func (c *Call) parseOwnWords() (isHelp bool, err error) {
 	return false, nil
 }
 
-// openTerminal applies the flags and the kind of output. It returns the plan that --json collects, if any.
-func (c *Call) openTerminal() (plan *collectedPlan) {
+// openTerminal applies the flags and the kind of output. If the plan is to be printed as JSON, it
+// returns the output for that.
+func (c *Call) openTerminal() (planOut io.Writer) {
+	if os.Getenv(plan.Variable) != "" {
+		c.SendRecords(c.Out)
+	}
 	c.JSON = c.Flag("json") == "true"
 	if c.JSON && (c.spec.Changes != Nothing || !c.spec.Lists) {
-		plan = &collectedPlan{out: c.Out}
-		c.Out, c.JSON = plan, false
+		planOut, c.JSON = c.Out, false
+		c.Collect()
 		_ = c.Command.Flags().Set("dry-run", "true") // the flag exists
+		if c.Flag("yes") == "true" {
+			c.Note("warning: --json is a dry run, also with --yes: nothing is changed. To apply the plan, leave out --json.")
+		}
 	}
 	c.DryRun = c.Flag("dry-run") == "true"
 	c.Yes = c.Flag("yes") == "true" && !c.DryRun
@@ -135,7 +141,7 @@ func (c *Call) openTerminal() (plan *collectedPlan) {
 	default:
 		c.Out = cli.PrintableWriter{To: completing{c, c.Out}}
 	}
-	return plan
+	return planOut
 }
 
 func (c *Call) isSent() bool {
@@ -179,5 +185,5 @@ func (c *Call) explain(err error) error {
 
 // Session returns the session of a command that needs [Stack] or [Account].
 func (c *Call) Session() *lifecycle.Session {
-	return &lifecycle.Session{Version: c.Version(), Yes: c.Yes, DryRun: c.DryRun, In: c.In, Out: c.Out, Record: c.RecordIn}
+	return &lifecycle.Session{Version: c.Version(), Terminal: c.Terminal, Record: c.RecordIn}
 }

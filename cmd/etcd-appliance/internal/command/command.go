@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -43,6 +44,7 @@ func (spec *Spec) addFlags(cmd *cobra.Command) {
 	if spec.Needs != Account {
 		flags.String("stack", "", "`name` of the cluster, its stack or its group (default: "+config.StackVariable+")")
 		_ = cmd.RegisterFlagCompletionFunc("stack", completeClusters) // the flag exists
+		cli.Selects.Set(flags, "stack")
 	}
 	if spec.NeedsName {
 		flags.Lookup("stack").Usage = "`name` of the cluster, instead of the argument"
@@ -50,6 +52,7 @@ func (spec *Spec) addFlags(cmd *cobra.Command) {
 	if spec.Credentials != Caller {
 		flags.String("instance", "", "`ID` of the instance on which to run the command (default: chosen if one is needed)")
 		_ = cmd.RegisterFlagCompletionFunc("instance", CompleteInstances)
+		cli.Selects.Set(flags, "instance")
 	}
 	if spec.Credentials == Observer {
 		AddQueryFlag(flags)
@@ -89,7 +92,11 @@ func (spec *Spec) addArgs(cmd *cobra.Command) {
 		cmd.ValidArgsFunction = completeClusters
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if err := checkTimes(cmd.Flags(), args); err != nil || spec.PassesOn {
+		if spec.PassesOn { // its flags are not parsed yet
+			return nil
+		}
+		flags := cmd.Flags()
+		if err := cmp.Or(checkTimes(flags, args), checkNames(flags, args), spec.checkSwitches(flags)); err != nil {
 			return err
 		}
 		switch _, args = spec.cutName(args); {

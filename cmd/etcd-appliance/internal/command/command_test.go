@@ -1,8 +1,6 @@
 package command
 
 import (
-	"bytes"
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -85,23 +83,5 @@ func TestOwnWords_LeavesTheRestToTheOtherProgram(t *testing.T) {
 		if got := fmt.Sprint(ownWords(flags, strings.Fields(line))); got != want {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
-	}
-}
-
-func TestJSON_IsADryRunDespiteYes(t *testing.T) {
-	var out bytes.Buffer
-	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"}, New(&cobra.Command{Use: "wipe"}, Spec{Needs: Stack, Changes: AfterPrompt}, func(ctx context.Context, c *Call) error {
-		c.Show("Loses", "a")
-		c.Show("", "b")
-		if c.Confirm(ctx, "Wipe?") {
-			t.Error("the plan is confirmed")
-		}
-		return operator.ErrCanceled
-	}))
-	AddAccountFlags(root)
-	code := cli.Run(t.Context(), root, []string{"wipe", "prod", "--yes", "--json"}, &out, &out)
-	const want = `{"command":"wipe","cluster":"prod","changes":true,"plan":[{"label":"Loses","text":"a"},{"label":"Loses","text":"b"}]}`
-	if got := strings.Join(strings.Fields(out.String()), ""); code != cli.ExitOK || got != want {
-		t.Errorf("got the exit code %d and %s, want %s", code, got, want)
 	}
 }

@@ -56,7 +56,10 @@ func (c *Call) findName(ctx context.Context) (err error) {
 	c.IsNamed = c.Name != ""
 	mustName := c.spec.NeedsName || c.spec.Needs == Stack && flags.Changed("stack")
 	if !c.IsNamed && !mustName && cli.NamesCluster.Given(flags) == "" {
-		c.Name = strings.TrimSpace(os.Getenv(config.StackVariable))
+		name, isSet := os.LookupEnv(config.StackVariable)
+		if c.Name = strings.TrimSpace(name); isSet && c.Name == "" {
+			return emptyName(errors.New("environment variable "+config.StackVariable+" is empty"), "unset "+config.StackVariable)
+		}
 	}
 	c.Name, err = operator.StackName(ctx, c.Name)
 	return err

@@ -1,53 +1,73 @@
 package command
 
 import (
-	"bytes"
+	"cmp"
+	"context"
 	"io"
-	"regexp"
 	"strings"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
-// Plan is what --json prints for a command that changes something.
-type Plan struct {
-	Command string `json:"command"`
-	Cluster string `json:"cluster,omitempty"`
-	// Changes says that the command would change something.
-	Changes bool       `json:"changes"`
-	Lines   []PlanLine `json:"plan"`
-}
-
-// PlanLine is a line of a plan. The label, such as Keeps or Loses, is for programs, and the text for people.
-type PlanLine struct {
-	Label string `json:"label,omitempty"`
-	Text  string `json:"text"`
-}
-
-// collectedPlan is the output of a dry run. It may come from an instance, which sends only text.
-type collectedPlan struct {
-	bytes.Buffer
-	out io.Writer
-}
-
-// labelled matches a line whose label is padded to a column.
-var labelled = regexp.MustCompile(`^([A-Z][a-z]+(?: [a-z]+)?|[A-Z]{2}[A-Z]+)  +(\S.*)`)
-
-func (p *collectedPlan) print(c *Call) error {
-	plan, label := Plan{Command: strings.Join(c.path(), " "), Cluster: c.Name, Lines: []PlanLine{}}, ""
-	for line := range strings.Lines(p.String()) {
-		text := strings.TrimSpace(line)
-		if m := labelled.FindStringSubmatch(line); m != nil {
-			label, text = m[1], m[2]
-		} else if !strings.HasPrefix(line, " ") { // else it continues the line above
-			label = ""
-		}
-		if text == operator.DryRunLine {
-			plan.Changes = true
-		} else if text != "" {
-			plan.Lines = append(plan.Lines, PlanLine{label, text})
+// printPlan prints what a dry run has shown, as JSON.
+func (c *Call) printPlan(ctx context.Context, out io.Writer) error {
+	p := c.Plan
+	p.Command, p.Target, p.DryRun = strings.Join(c.path(), " "), c.Identify(ctx), true
+	p.Changes = p.Changes && c.spec.Changes != Nothing // a read can have a prompt too
+	p.Lines = append([]plan.Line{}, p.Lines...)
+	if c.spec.Prints == Text {
+		for i := range p.Lines {
+			p.Lines[i].Text = c.Complete(p.Lines[i].Text)
 		}
 	}
-	c.Out = p.out
-	return c.PrintJSON(plan)
+	c.Out = out
+	return c.PrintJSON(p)
+}
+
+// identifier returns a function that names the cluster of this call, and queries AWS once.
+func (c *Call) identifier() func(context.Context) plan.Target {
+	var known *plan.Target
+	return func(ctx context.Context) plan.Target {
+		if known == nil {
+			target := c.identify(ctx)
+			known = &target
+		}
+		return *known
+	}
+}
+
+// identify never fails: the command may be the repair during an outage of AWS.
+func (c *Call) identify(ctx context.Context) (t plan.Target) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if t.Cluster = c.Name; c.Name == "" && c.Target != nil {
+		// The caller's account says nothing about a cluster that is only an address.
+		if t.Endpoints = operator.NamedEndpoints(c.Command.Flags(), c.Target); len(t.Endpoints) > 0 {
+			return t
+		}
+		settings, _ := c.Config() // a command that needs the settings returns the error
+		if t.Cluster = cmp.Or(settings.ClusterName, settings.Group); t.Cluster == "" {
+			here, _ := operator.AskDaemon(ctx, &settings) // it derives the name from its group
+			t.Cluster = here.Cluster
+		}
+		if t.Cluster == "" && cli.NeedsNoAWS.Given(c.Command.Flags()) != "" {
+			return t
+		}
+	}
+	settings, err := awsclient.Settings(ctx)
+	if err != nil {
+		return t
+	}
+	t.Region = settings.Region
+	if me, err := sts.NewFromConfig(settings).GetCallerIdentity(ctx, nil); err == nil {
+		t.Account = aws.ToString(me.Account)
+	}
+	return t
 }

@@ -55,7 +55,11 @@ func (c *Call) line(args, more []string, without ...string) []string {
 
 // givenFlags returns the flags of the command line by name, so that any order resumes the same command.
 func (c *Call) givenFlags() (given []*pflag.Flag) {
-	c.Command.Flags().Visit(func(f *pflag.Flag) { given = append(given, f) })
+	c.Command.Flags().Visit(func(f *pflag.Flag) {
+		if f.Changed { // see checkSwitches
+			given = append(given, f)
+		}
+	})
 	slices.SortFunc(given, func(a, b *pflag.Flag) int { return strings.Compare(a.Name, b.Name) })
 	return given
 }

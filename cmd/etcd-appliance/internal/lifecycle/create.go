@@ -60,7 +60,7 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 		return err
 	}
 	c.describePlan()
-	if yes, err := s.approves(ctx, c.parameters, operator.ConfirmUntil, "Create "+r.Name+"?"); !yes {
+	if yes, err := s.approves(ctx, c.parameters, s.Confirm, "Create "+r.Name+"?"); !yes {
 		return err
 	}
 	return c.apply(ctx)

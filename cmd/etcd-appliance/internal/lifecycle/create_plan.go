@@ -314,44 +314,44 @@ func (c *creation) describePlan() {
 		return "the existing " + existing
 	}
 	c.showAccount()
-	c.show("Cluster", "%s: etcd %s on %s %s, each with a data volume of %s GiB", p["StackVersion"], p["EtcdVersion"], p["InstanceCount"], p["InstanceType"], p["VolumeSize"])
-	c.show("Network", "%s, open to clients in %s", p["VpcId"], p["ClientCidr"])
+	c.Show("Cluster", "%s: etcd %s on %s %s, each with a data volume of %s GiB", p["StackVersion"], p["EtcdVersion"], p["InstanceCount"], p["InstanceType"], p["VolumeSize"])
+	c.Show("Network", "%s, open to clients in %s", p["VpcId"], p["ClientCidr"])
 	for _, subnet := range c.subnets {
-		c.show("", "%s in %s", *subnet.SubnetId, *subnet.AvailabilityZone)
+		c.Show("", "%s in %s", *subnet.SubnetId, *subnet.AvailabilityZone)
 	}
-	c.show("DNS", "%s.%s; hosted zone: %s", p["StackVersion"], p["HostedZone"], newOr(p["HostedZoneId"]))
-	c.show("Archive", "S3 bucket: %s", newOr(p["ArchiveBucket"]))
+	c.Show("DNS", "%s.%s; hosted zone: %s", p["StackVersion"], p["HostedZone"], newOr(p["HostedZoneId"]))
+	c.Show("Archive", "S3 bucket: %s", newOr(p["ArchiveBucket"]))
 	if p["Tls"] == "on" {
-		c.show("TLS", "KMS key: %s; operator: %s", newOr(p["AuthorityKeyArn"]), cmp.Or(p["OperatorRole"], "none"))
+		c.Show("TLS", "KMS key: %s; operator: %s", newOr(p["AuthorityKeyArn"]), cmp.Or(p["OperatorRole"], "none"))
 	}
-	c.show("Also", "an auto-scaling group, a launch template, security groups, an IAM role, and termination protection")
-	c.show("Recovery", "%s", p.recovery())
-	c.show("Alarms", "%s", cmp.Or(p["AlarmEmail"], p["AlarmTopic"], "nobody is notified; add --email"))
+	c.Show("Also", "an auto-scaling group, a launch template, security groups, an IAM role, and termination protection")
+	c.Show("Recovery", "%s", p.recovery())
+	c.Show("Alarms", "%s", cmp.Or(p["AlarmEmail"], p["AlarmTopic"], "nobody is notified; add --email"))
 	if c.software != nil {
-		c.show("Release", "%s, stored in s3://%s", c.software, c.releases(p))
+		c.Show("Release", "%s, stored in s3://%s", c.software, c.releases(p))
 	} else {
-		c.show("Release", "%s", p["Source"])
+		c.Show("Release", "%s", p["Source"])
 	}
 	defaults := c.template.defaults()
 	for _, name := range p.names() {
 		if p[name] != defaults[name] && !slices.Contains(described, name) {
-			c.show("Parameter", "%s=%s", name, p[name])
+			c.Show("Parameter", "%s=%s", name, p[name])
 		}
 	}
 	if p["ArchiveBucket"] != "" && p["ArchiveBucket"] != "none" && p["RestoreFrom"] == "" {
-		c.show("Data", "restored from s3://%s/%s, if a cluster of this name has archived any", p["ArchiveBucket"], p["StackVersion"])
+		c.Show("Data", "restored from s3://%s/%s, if a cluster of this name has archived any", p["ArchiveBucket"], p["StackVersion"])
 	}
 	if c.failed != nil {
-		c.show("Deletes", "the failed stack of this name, first")
+		c.Show("Deletes", "the failed stack of this name, first")
 	}
 	if c.dropsClaim {
-		c.show("Deletes", "the DNS records of the failed attempt, which has archived no data")
+		c.Show("Deletes", "the DNS records of the failed attempt, which has archived no data")
 	}
 	if c.alias != "" {
-		c.show("Replaces", "the KMS alias %s with one of the stack, for the same key", c.alias)
+		c.Show("Replaces", "the KMS alias %s with one of the stack, for the same key", c.alias)
 	}
 	isPublic := slices.ContainsFunc(c.subnets, func(s ec2types.Subnet) bool { return aws.ToBool(s.MapPublicIpOnLaunch) })
-	c.show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: docs/lifecycle.md#cost", monthlyCost(p, &c.instance, isPublic))
+	c.Show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: docs/lifecycle.md#cost", monthlyCost(p, &c.instance, isPublic))
 	c.showFindings(&c.findings)
 }
 

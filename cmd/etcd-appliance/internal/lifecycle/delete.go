@@ -65,7 +65,7 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		return err
 	}
 	d.describePlan()
-	if yes, err := s.approves(ctx, d.stack.parameters, operator.ConfirmDeletion, d.stack.name); !yes {
+	if yes, err := s.approves(ctx, d.stack.parameters, s.ConfirmDeletion, d.stack.name); !yes {
 		return err
 	}
 	return d.apply(ctx)
@@ -143,17 +143,17 @@ func (d *deletion) archiveURL() string { return "s3://" + d.left.bucket + "/" + 
 func (d *deletion) describePlan() {
 	d.showAccount()
 	if k := d.stack; !k.is("DELETE_COMPLETE") {
-		d.show("Deletes", "the stack %s: its instances with their volumes, and its role, security groups and alarms", k.name)
+		d.Show("Deletes", "the stack %s: its instances with their volumes, and its role, security groups and alarms", k.name)
 	}
 	if !d.Purge {
 		d.showRetained(func(string) string { return "Keeps" })
 		d.describeOverrides()
 		if d.Force && !d.group.isEmpty() {
-			d.show("Loses", "any writes that are not archived")
+			d.Show("Loses", "any writes that are not archived")
 		}
 		return
 	}
-	d.show("Deletes", "the cluster's DNS records, logs and uploaded releases")
+	d.Show("Deletes", "the cluster's DNS records, logs and uploaded releases")
 	d.showRetained(func(resource string) string {
 		if d.left.owns(resource) {
 			return "Deletes"
@@ -161,14 +161,14 @@ func (d *deletion) describePlan() {
 		return "Keeps"
 	})
 	if d.left.bucket == "" || d.left.owns(d.left.bucket) {
-		d.show("Loses", "ALL DATA, for good")
+		d.Show("Loses", "ALL DATA, for good")
 	}
 }
 
 func (d *deletion) showRetained(verb func(resource string) string) {
 	for _, r := range [][2]string{{d.left.bucket, "the archive in " + d.archiveURL()}, {d.left.key, "the CA key " + d.left.key}, {d.left.zone, "the hosted zone " + d.left.zone}} {
 		if r[0] != "" {
-			d.show(verb(r[0]), "%s", r[1])
+			d.Show(verb(r[0]), "%s", r[1])
 		}
 	}
 }

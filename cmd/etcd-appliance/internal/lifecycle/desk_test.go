@@ -23,6 +23,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -83,7 +84,7 @@ func newDesk(t *testing.T) *desk {
 }
 
 func (d *desk) open() {
-	d.session = Session{Yes: true, Out: &d.out, pause: 20 * time.Millisecond}
+	d.session = Session{Terminal: &operator.Terminal{Yes: true, Out: &d.out}, pause: 20 * time.Millisecond}
 	d.must(d.session.open(d.Context()))
 }
 
@@ -232,6 +233,7 @@ func (d *desk) delete(r Deletion) error {
 // expects an error.
 func (d *desk) expect(err error, pattern string) {
 	d.Helper()
+	err = d.session.Conclude(err)
 	text := d.out.String()
 	if d.out.Reset(); err != nil {
 		text += err.Error() + "\n" + cli.HintOf(err)

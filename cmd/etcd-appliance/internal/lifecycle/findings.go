@@ -39,10 +39,10 @@ func (f *findings) object(hint, format string, args ...any) error {
 
 func (s *Session) showFindings(f *findings) {
 	for _, text := range f.unchecked {
-		s.show("Unchecked", "%s", text)
+		s.Show("Unchecked", "%s", text)
 	}
 	for _, text := range f.warnings {
-		s.show("Warning", "%s", text)
+		s.Show("Warning", "%s", text)
 	}
 }
 

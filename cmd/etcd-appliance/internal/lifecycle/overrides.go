@@ -88,12 +88,12 @@ func (s *Session) storedOverrides(ctx context.Context, k *stack, zone string) (p
 // describeOverrides shows what create will use instead of the stack's parameters, and which clients that locks out.
 func (d *deletion) describeOverrides() {
 	for _, name := range d.overrides.names() {
-		d.show("Keeps", "%s=%s, as the group's tags have it", name, d.overrides[name])
+		d.Show("Keeps", "%s=%s, as the group's tags have it", name, d.overrides[name])
 	}
 	if d.group.tag(effects.PlainHTTPTag) == effects.PlainHTTPAllowed {
-		d.show("Warning", "clients can still use plain HTTP, which a new cluster refuses")
+		d.Show("Warning", "clients can still use plain HTTP, which a new cluster refuses")
 	}
 	if len(strings.Fields(d.group.tag(effects.KeyTag))) > 1 {
-		d.show("Warning", "the members still trust two CA keys, and a new cluster trusts only the one that signs")
+		d.Show("Warning", "the members still trust two CA keys, and a new cluster trusts only the one that signs")
 	}
 }

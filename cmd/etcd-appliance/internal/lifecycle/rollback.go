@@ -12,7 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -136,9 +135,9 @@ func (s *Session) cancelUpdate(ctx context.Context, name string) error {
 	}
 	if k.StackStatus == types.StackStatusUpdateInProgress || k.StackStatus == types.StackStatusUpdateRollbackFailed {
 		s.showAccount()
-		s.show("Sets", "all parameters and the template of %s back to those before its last update", k.name)
-		s.show("Instances", "are replaced if the update has changed their settings. Unhealthy ones go first, and each new member joins before a healthy one leaves")
-		if yes, err := s.approves(ctx, k.parameters, operator.ConfirmUntil, "Roll back "+k.name+"?"); !yes {
+		s.Show("Sets", "all parameters and the template of %s back to those before its last update", k.name)
+		s.Show("Instances", "are replaced if the update has changed their settings. Unhealthy ones go first, and each new member joins before a healthy one leaves")
+		if yes, err := s.approves(ctx, k.parameters, s.Confirm, "Roll back "+k.name+"?"); !yes {
 			return err
 		}
 	} else if s.DryRun {

@@ -6,11 +6,9 @@
 package lifecycle
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -28,10 +26,8 @@ import (
 
 // Session is one run of a command.
 type Session struct {
-	Version     string // of this program
-	Yes, DryRun bool
-	In          io.Reader
-	Out         io.Writer
+	*operator.Terminal
+	Version string // of this program
 	// Record, if not nil, gets the cluster's log group when a change begins, and an empty string
 	// once that group is deleted.
 	Record func(ctx context.Context, logGroup string)
@@ -59,32 +55,23 @@ func (s *Session) open(ctx context.Context) (err error) {
 
 func (s *Session) say(format string, args ...any) { fmt.Fprintf(s.Out, format+"\n", args...) }
 
-// show prints a line of a plan.
-func (s *Session) show(label, format string, args ...any) {
-	s.say("%-10s %s", label, fmt.Sprintf(format, args...))
-}
-
 func (s *Session) showAccount() {
-	s.show("Account", "%s in %s, as %s", s.caller.AccountID, s.aws.Region, s.caller.Resource)
+	s.Show("Account", "%s in %s, as %s", s.caller.AccountID, s.aws.Region, s.caller.Resource)
 }
-
-// prompt is [operator.ConfirmUntil] or [operator.ConfirmDeletion].
-type prompt func(ctx context.Context, in *bufio.Scanner, out io.Writer, text string) bool
 
 // approves reports whether the plan that was shown is to be applied to a stack with these parameters.
-func (s *Session) approves(ctx context.Context, p parameters, ask prompt, text string) (bool, error) {
+// The prompt is Confirm or ConfirmDeletion.
+func (s *Session) approves(ctx context.Context, p parameters, prompt func(context.Context, string) bool, text string) (bool, error) {
 	s.say("")
-	switch {
+	switch isConfirmed := prompt(ctx, text); {
 	case s.DryRun:
-		s.say(operator.DryRunLine)
 		return false, nil
-	case s.Yes || ask(ctx, bufio.NewScanner(s.In), s.Out, text):
-		if p["CloudWatch"] == "on" {
-			s.record(ctx, cloudwatch.GroupOf(p["StackVersion"]))
-		}
-		return true, nil
+	case !isConfirmed:
+		return false, operator.ErrCanceled
+	case p["CloudWatch"] == "on":
+		s.record(ctx, cloudwatch.GroupOf(p["StackVersion"]))
 	}
-	return false, operator.ErrCanceled
+	return true, nil
 }
 
 func (s *Session) record(ctx context.Context, logGroup string) {

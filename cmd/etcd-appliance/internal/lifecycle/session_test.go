@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -21,7 +22,7 @@ import (
 
 func TestAwait_ContinuesAfterCredentialsAreRenewed(t *testing.T) {
 	var out strings.Builder
-	s, polls := &Session{Out: &out}, 0
+	s, polls := &Session{Terminal: &operator.Terminal{Out: &out}}, 0
 	err := s.await(t.Context(), func(context.Context) (bool, error) {
 		if polls++; polls <= 3 {
 			return false, fmt.Errorf("read the stack: %w", awsclient.ErrCredentials)

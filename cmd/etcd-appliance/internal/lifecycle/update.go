@@ -16,7 +16,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -75,7 +74,7 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	}
 	u.describePlan()
 	s.showFindings(&u.findings)
-	if yes, err := s.approves(ctx, k.parameters, operator.ConfirmUntil, "Update "+k.name+"?"); !yes {
+	if yes, err := s.approves(ctx, k.parameters, s.Confirm, "Update "+k.name+"?"); !yes {
 		return err
 	}
 	return u.apply(ctx)
@@ -297,28 +296,28 @@ func (u *update) dropsTag() bool {
 func (u *update) describePlan() {
 	u.showAccount()
 	for _, line := range u.differences() {
-		u.show("Sets", "%s", line)
+		u.Show("Sets", "%s", line)
 	}
 	u.describeCapacity()
 	if !u.template.isStored {
-		u.show("Sets", "the template of etcd-appliance %s, which undoes any edits", u.Version)
+		u.Show("Sets", "the template of etcd-appliance %s, which undoes any edits", u.Version)
 	}
 	if tag := u.group.tag(effects.VersionTag); u.dropsTag() {
-		u.show("Removes", "the group's tag %s=%s, which overrides EtcdVersion", effects.VersionTag, tag)
+		u.Show("Removes", "the group's tag %s=%s, which overrides EtcdVersion", effects.VersionTag, tag)
 	} else if tag != "" && tag != u.parameters["EtcdVersion"] {
-		u.show("Note", "etcd stays at %s, because the group's tag %s overrides EtcdVersion", tag, effects.VersionTag)
+		u.Show("Note", "etcd stays at %s, because the group's tag %s overrides EtcdVersion", tag, effects.VersionTag)
 	}
 	if !u.changesStack() {
 		return
 	}
 	if before, after := imageOf(u.stack.Parameters), imageOf(u.changes.parameters); before != after && u.takesNewImage() {
-		u.show("Sets", "the image from %s to %s", before, after)
+		u.Show("Sets", "the image from %s to %s", before, after)
 	}
 	for _, c := range u.changes.resources {
 		verb, what := describeChange(&c)
-		u.show(verb, "%s", what)
+		u.Show(verb, "%s", what)
 	}
-	u.show("Instances", "%s", u.changes.effectOnInstances())
+	u.Show("Instances", "%s", u.changes.effectOnInstances())
 }
 
 func (u *update) apply(ctx context.Context) (err error) {

@@ -80,8 +80,8 @@ func (u *update) describeCapacity() {
 	switch to := u.parameters.size(); {
 	case !differs || desired == to:
 	case u.resetsCapacity():
-		u.show("Sets", "the group's desired capacity from %d to %d, which undoes a change outside the stack", desired, to)
+		u.Show("Sets", "the group's desired capacity from %d to %d, which undoes a change outside the stack", desired, to)
 	default:
-		u.show("Note", "the group keeps its desired capacity of %d, although InstanceCount is %d", desired, to)
+		u.Show("Note", "the group keeps its desired capacity of %d, although InstanceCount is %d", desired, to)
 	}
 }

@@ -55,7 +55,7 @@ func (c *Command) Run(
 	defer etcd.Close()
 	defer web.Close()
 	m.Clock, m.Parallel, m.Person = archive.SystemClock{}, clusterview.Parallel, c.Terminal
-	m.Yes = c.Terminal.Yes
+	m.Yes, m.Show = c.Terminal.Yes, c.Terminal.ShowLine
 	operator.WaitsFor(ctx, "the members of the migration")
 	m.Cluster = effects.NewMigration(effects.Options{Etcd: etcd, Now: time.Now, WithTimeout: context.WithTimeout, Parallel: m.Parallel}, endpoints)
 	m.Join, m.Metrics, m.Archived = c.Config.Join, web.Metrics, c.Config.Archive != ""

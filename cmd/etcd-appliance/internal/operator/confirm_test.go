@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"bufio"
 	"strings"
 	"testing"
 )
@@ -18,7 +17,7 @@ func TestConfirm_AsksUntilItUnderstands(t *testing.T) {
 		strings.Repeat("?\n", 99): {false, mostAttempts, "no answer"},
 	} {
 		var out strings.Builder
-		yes := Confirm(bufio.NewScanner(strings.NewReader(input)), &out, "Sure?")
+		yes := (&Terminal{In: strings.NewReader(input), Out: &out}).Confirm(t.Context(), "Sure?")
 		if yes != want.yes || strings.Count(out.String(), "Sure? [y/N] ") != want.questions || !strings.Contains(out.String(), want.says) {
 			t.Errorf("%q is %t:\n%s", input, yes, &out)
 		}

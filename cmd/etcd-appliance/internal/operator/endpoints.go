@@ -100,10 +100,27 @@ func parseEndpoint(text string) (endpoint, why string) {
 	return strings.ToLower(given) + "://" + rest, ""
 }
 
+// NamedEndpoints returns the endpoints that select the cluster of a command without --stack; none if
+// that is the cluster of this instance, or of a group.
+func NamedEndpoints(flags *pflag.FlagSet, t *Target) []string {
+	f := flags.Lookup("endpoints")
+	if f != nil && f.Changed {
+		return strings.Split(f.Value.String(), ",")
+	}
+	if _, err := memberHere(&t.config); f == nil || err == nil || t.config.Group != "" {
+		return nil
+	}
+	others, _ := etcdctlEndpoints() // the connection returns the error
+	return others
+}
+
 // etcdctlEndpoints returns those of ETCDCTL_ENDPOINTS.
 func etcdctlEndpoints() (endpoints, error) {
-	text := os.Getenv("ETCDCTL_ENDPOINTS")
+	text, isSet := os.LookupEnv("ETCDCTL_ENDPOINTS")
 	list, err := parseEndpoints(text)
+	if err == nil && isSet && len(list) == 0 { // the default, a server on this host, may be another cluster
+		err = config.Refuse("is empty", "unset it, or specify the cluster with --stack, or members with --endpoints")
+	}
 	if err != nil {
 		return nil, cli.UsageError(cli.WithHint(fmt.Errorf("environment variable ETCDCTL_ENDPOINTS: %q %w", text, err), cli.HintOf(err)))
 	}

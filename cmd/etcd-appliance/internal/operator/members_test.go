@@ -75,6 +75,7 @@ func memberData(t *testing.T, address string) string {
 
 func TestFlags_FallsBackToLocalEtcd(t *testing.T) {
 	t.Setenv("ETCDCTL_ENDPOINTS", "")
+	os.Unsetenv("ETCDCTL_ENDPOINTS")
 	l, port := listenLocally(t)
 	defer l.Close()
 	for data, want := range map[string]string{t.TempDir(): "http://127.0.0.1:", memberData(t, "10.0.0.1"): "http://10.0.0.1:"} {

@@ -4,12 +4,13 @@ import (
 	"fmt"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// person implements [operation.Person].
+// person connects the port [operation.Person] with the terminal.
 type person struct {
 	*operator.Terminal
 	progress archive.Progress
@@ -17,7 +18,25 @@ type person struct {
 }
 
 func (p *person) Progress(step string, done, total int64) { p.progress(step, done, total) }
-func (p *person) Show(plan *operation.Plan)               { p.Say(plan.Text); p.waitsFor("the new cluster") }
+
+func (p *person) Show(shown *operation.Plan) {
+	p.ShowData(plan.Data{
+		Revision: shown.Revision, Time: shown.Time.UTC(), Source: idOf(shown.From.Cluster), Replaces: idOf(shown.Replaces),
+		Instance: shown.On.ID, Unreachable: shown.Unknown, NeedsPerson: shown.NeedsPerson,
+	})
+	for _, line := range shown.Lines {
+		p.ShowLine(line)
+	}
+	p.Say("")
+	p.waitsFor("the new cluster")
+}
+
+func idOf(cluster uint64) string {
+	if cluster == 0 {
+		return ""
+	}
+	return archive.ClusterID(cluster)
+}
 
 func (p *person) Inspect(member states.ClaimMember) {
 	p.Say(fmt.Sprintf("\n%s is serving the restored data. Inspect it in another terminal, for example:\n"+

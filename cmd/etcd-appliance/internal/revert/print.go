@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
@@ -16,11 +17,13 @@ type printer struct {
 	out, errOut io.Writer
 	request     operation.RevertRequest
 	at          string // as it was typed
+	sourceTime  time.Time
 }
 
 func (p *printer) Warn(text string) { fmt.Fprintln(p.errOut, "warning:", text) }
 
 func (p *printer) Compare(source *archive.Plan, revision int64) {
+	p.sourceTime = source.Time
 	fmt.Fprintf(p.out, "compared with revision %d of %s UTC\n", source.Revision, operator.UTC(source.Time))
 	if p.request.Apply { // a process that is killed prints no hint
 		fmt.Fprintf(p.errOut, "later writes are kept, as with %s\n", p.samePlan(revision))

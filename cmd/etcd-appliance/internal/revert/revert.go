@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
@@ -23,8 +24,15 @@ func Run(ctx context.Context, t *operator.Terminal, cluster *operator.Cluster, s
 	result, err := operation.Revert(ctx, operation.RevertPorts{
 		Cluster: cluster, Store: store, OldKeys: oldKeys, Parallel: clusterview.Parallel, Output: out,
 	}, r)
-	if err = out.finish(result, err); err == nil && result.Restored+result.Deleted > 0 {
-		t.StopsAt("")
+	if err := out.finish(result, err); err != nil || !t.DryRun {
+		return err
 	}
-	return err
+	t.ShowData(plan.Data{
+		Revision: result.Source, Time: out.sourceTime.UTC(),
+		Keys: &plan.Keys{Restore: result.Restored, Delete: result.Deleted, Skip: result.Skipped, KeepAfter: result.Revision},
+	})
+	if result.Restored+result.Deleted > 0 {
+		t.Stops()
+	}
+	return nil
 }

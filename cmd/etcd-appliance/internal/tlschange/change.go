@@ -91,7 +91,7 @@ func (s *change) begin(ctx context.Context, call *command.Call, c *config.Config
 
 // confirmed shows what will happen, and asks for confirmation.
 func (s *change) confirmed(ctx context.Context, plan string) bool {
-	s.Say(plan)
+	s.Show("Restarts", "%s", plan)
 	return s.Confirm(ctx, "Continue with the group "+s.groups[0].Name+"?")
 }
 
@@ -149,7 +149,7 @@ func (s *change) apply(ctx context.Context, tags map[string]string, done func([]
 
 // takeBack sets the tags for what all members still have, as inspect says it.
 func (s *change) takeBack(ctx context.Context, had string, tags map[string]string) error {
-	if s.StopsAt("The group's tags are set back, so that all members keep this: " + had) {
+	if s.StopsAt("Sets", "the group's tags back, so that all members keep this: "+had) {
 		return nil
 	}
 	err := s.rollout.TakeBack(ctx, had, tags, func(ctx context.Context) (state rollout.State, err error) {

@@ -194,9 +194,9 @@ func (r *rekeyer) finished() {
 // plan says what will happen.
 func (r *rekeyer) plan(members int, closeOld bool) string {
 	if closeOld {
-		return fmt.Sprintf("Each of the %d members restarts once, one at a time, leader last. Clients with certificates from the old key lose access.", members)
+		return fmt.Sprintf("each of the %d members once, one at a time, leader last. Clients with certificates from the old key lose access.", members)
 	}
-	return fmt.Sprintf("Each of the %d members restarts twice, one at a time, leader last. Clients are not affected.", members)
+	return fmt.Sprintf("each of the %d members twice, one at a time, leader last. Clients are not affected.", members)
 }
 
 // names returns the IDs of the keys for the tag of the group. An alias may lead to another key one day.

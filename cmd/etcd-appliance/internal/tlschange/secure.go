@@ -123,9 +123,9 @@ func (s *securer) checkVersion(ctx context.Context) error {
 // plan says what will happen.
 func (s *securer) plan(members int) string {
 	if s.target == states.Encrypted {
-		return fmt.Sprintf("Each of the %d members restarts once, one at a time, leader last. Clients that use HTTP lose access.", members)
+		return fmt.Sprintf("each of the %d members once, one at a time, leader last. Clients that use HTTP lose access.", members)
 	}
-	return fmt.Sprintf("Each of the %d members restarts twice, one at a time, leader last. Clients that use HTTP are not affected.\nThe key is %s.", members, s.key)
+	return fmt.Sprintf("each of the %d members twice, one at a time, leader last. Clients that use HTTP are not affected.\nThe key is %s.", members, s.key)
 }
 
 // leastEncryption returns the lowest encryption stage among the members.

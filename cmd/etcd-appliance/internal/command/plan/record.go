@@ -1,0 +1,66 @@
+package plan
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"strings"
+
+	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+)
+
+// Variable makes a command on an instance send its plan and its questions as records, which the
+// operator's machine renders. It is no flag, because an earlier release would refuse one.
+const Variable = "relay_records"
+
+// Record is one message of a command on an instance, among the lines of its standard output. The
+// first is empty, and tells this release from earlier ones. Unknown fields are ignored.
+type Record struct {
+	Line    *Line `json:"line,omitempty"`
+	Data    *Data `json:"data,omitempty"`
+	Changes bool  `json:"changes,omitempty"` // a dry run has come to a change
+	// Question awaits an answer. No line break follows it until then.
+	Question string `json:"question,omitempty"`
+}
+
+// RecordStart begins a record, as in RFC 7464. A command with a plan escapes control characters, so
+// no key or value can begin a line with it.
+const RecordStart = '\x1e'
+
+// Encode returns the record without its line break.
+func (r Record) Encode() string {
+	text, _ := json.Marshal(r) // it has no type that can fail
+	return string(RecordStart) + string(text)
+}
+
+// Decode reports whether a line is a whole record.
+func Decode(line []byte) (r Record, isRecord bool) {
+	text, found := bytes.CutPrefix(line, []byte{RecordStart})
+	return r, found && json.Unmarshal(text, &r) == nil
+}
+
+// DryRunText ends the text of a dry run that has come to a change.
+const DryRunText = "This was a dry run: nothing was changed."
+
+// PromptEnd follows the text of each question.
+const PromptEnd = " [y/N] "
+
+// Releases up to 75a8990e send only text. They pad a label to a column, which a long label fills.
+var (
+	oldLabel   = regexp.MustCompile(`^(?:([A-Z][a-z]+(?: [a-z]+)?|[A-Z]{2}[A-Z]+)  +|(Unchecked) )(\S.*)`)
+	oldWarning = regexp.MustCompile(`^(warning|WARNING): (.*)`)
+)
+
+// FromOldText returns the record for a line of an earlier release's dry run.
+func FromOldText(line string) Record {
+	l := Line{Text: strings.TrimSpace(line), Continues: strings.HasPrefix(line, " ")}
+	if l.Text == DryRunText {
+		return Record{Changes: true}
+	}
+	if m := oldLabel.FindStringSubmatch(line); m != nil {
+		l.Label, l.Text = m[1]+m[2], m[3]
+	} else if m := oldWarning.FindStringSubmatch(line); m != nil {
+		l.Label, l.Text, l.NeedsPerson = operation.Warning, m[2], m[1] == "WARNING"
+	}
+	return Record{Line: &l}
+}

@@ -1,0 +1,26 @@
+package command
+
+import (
+	"errors"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// checkSwitches makes a switch that is given as false the same as one that is not given. Cobra would
+// count --dry-run=false as a conflict, and an earlier release on an instance as a dry run.
+func (spec *Spec) checkSwitches(flags *pflag.FlagSet) error {
+	is := func(name, value string) bool {
+		return flags.Changed(name) && flags.Lookup(name).Value.String() == value
+	}
+	if is("json", "true") && is("dry-run", "false") && !spec.Lists {
+		return cli.UsageError(cli.WithHint(errors.New("--json is always a dry run, which contradicts --dry-run=false"), "leave out one of them"))
+	}
+	flags.Visit(func(f *pflag.Flag) {
+		if f.Value.Type() == "bool" && f.DefValue == "false" && is(f.Name, "false") {
+			f.Changed = false
+		}
+	})
+	return nil
+}

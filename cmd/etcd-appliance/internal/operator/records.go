@@ -1,0 +1,92 @@
+package operator
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
+)
+
+// SendRecords makes the terminal of a relayed command write its plan and its questions as data.
+func (t *Terminal) SendRecords(to io.Writer) {
+	t.records = to
+	t.send(plan.Record{})
+}
+
+// send reports whether another machine gets the record.
+func (t *Terminal) send(r plan.Record) bool {
+	if t.records != nil {
+		fmt.Fprintln(t.records, r.Encode())
+	}
+	return t.records != nil
+}
+
+func (t *Terminal) readRelayed(question string) bool {
+	fmt.Fprint(t.records, plan.Record{Question: question}.Encode())
+	defer fmt.Fprintln(t.records)
+	return t.answers.Scan() && t.answers.Text() == "y"
+}
+
+// Receive returns the standard output for a command on an instance. Its records become this
+// terminal's plan, and its other lines go to out. The caller calls end after the last write.
+func (t *Terminal) Receive(out io.Writer) (_ io.Writer, end func()) {
+	hasRecords := false
+	w := &lineWriter{take: func(line string) {
+		switch r, isRecord := plan.Decode([]byte(line)); {
+		case isRecord:
+			hasRecords = true
+			t.replay(r)
+		case t.collector != nil && !hasRecords:
+			t.replay(plan.FromOldText(line))
+		default:
+			fmt.Fprint(out, line)
+		}
+	}}
+	return w, w.flush
+}
+
+func (t *Terminal) replay(r plan.Record) {
+	if r.Line != nil {
+		t.ShowLine(*r.Line)
+	}
+	if r.Data != nil {
+		t.ShowData(*r.Data)
+	}
+	if r.Changes {
+		t.Stops()
+	}
+}
+
+// QuestionIn reports whether the unfinished line of a command on an instance awaits an answer. An
+// earlier release sends its prompt as text.
+func QuestionIn(line []byte) (question string, isAsked bool) {
+	if r, isRecord := plan.Decode(line); isRecord {
+		return r.Question, r.Question != ""
+	}
+	text, isAsked := bytes.CutSuffix(line, []byte(plan.PromptEnd))
+	return string(text), isAsked && !bytes.HasPrefix(line, []byte{plan.RecordStart})
+}
+
+// lineWriter passes on whole lines, each with its line break.
+type lineWriter struct {
+	take func(line string)
+	rest []byte
+}
+
+func (w *lineWriter) Write(text []byte) (int, error) {
+	w.rest = append(w.rest, text...)
+	whole := bytes.LastIndexByte(w.rest, '\n') + 1
+	for line := range bytes.Lines(w.rest[:whole]) {
+		w.take(string(line))
+	}
+	w.rest = w.rest[whole:]
+	return len(text), nil
+}
+
+func (w *lineWriter) flush() {
+	if len(w.rest) > 0 {
+		w.take(string(w.rest))
+	}
+	w.rest = nil
+}
