@@ -15,27 +15,34 @@ const mostAttempts = 5
 
 // Ask prompts with a question, whatever the flags say, and reports whether the answer is yes.
 func (t *Terminal) Ask(ctx context.Context, question string) bool {
-	return t.prompt(ctx, func(target string) bool {
-		if t.records != nil {
-			return t.readRelayed(question)
-		}
-		return t.readYes(target + question)
-	})
+	if t.records != nil {
+		return t.ask(ctx, func(p prompt) bool { return p.readRelayed(question) })
+	}
+	return t.ask(ctx, func(p prompt) bool { return p.readYes(question) })
 }
 
-// prompt is the only way to an answer, so every prompt begins with its target. An interruption is a
+// prompt has copies of the terminal's fields, because its read can outlive the command.
+type prompt struct {
+	in     *bufio.Scanner
+	out    io.Writer
+	target string // precedes the question
+}
+
+// ask is the only way to an answer, so every prompt begins with its target. An interruption is a
 // no, and leaves read running, because a read cannot be canceled.
-func (t *Terminal) prompt(ctx context.Context, read func(target string) bool) (yes bool) {
-	if t.answers == nil { // all prompts share it, because it reads ahead
-		t.answers = bufio.NewScanner(t.In)
+func (t *Terminal) ask(ctx context.Context, read func(prompt) bool) (yes bool) {
+	if t.run.answers == nil {
+		t.run.answers = bufio.NewScanner(t.In)
 	}
-	target := ""
-	if t.Identify != nil && t.records == nil {
-		target = t.Identify(ctx).String() + ": "
+	p := prompt{in: t.run.answers, out: t.Out}
+	if t.records != nil { // the other machine names the target
+		p.out = t.records
+	} else if t.Identify != nil {
+		p.target = t.Identify(ctx).String() + ": "
 	}
 	defer Hush(ctx)()
 	answer := make(chan bool, 1)
-	go func() { answer <- read(target) }()
+	go func() { answer <- read(p) }()
 	select {
 	case yes = <-answer:
 	case <-ctx.Done():
@@ -45,32 +52,31 @@ func (t *Terminal) prompt(ctx context.Context, read func(target string) bool) (y
 }
 
 // readYes asks again after an answer that it does not understand.
-func (t *Terminal) readYes(question string) bool {
-	out := t.Out // see Aside
+func (p prompt) readYes(question string) bool {
 	for range mostAttempts {
-		fmt.Fprint(out, question+plan.PromptEnd)
-		if !t.answers.Scan() {
-			fmt.Fprintln(out)
+		fmt.Fprint(p.out, p.target+question+plan.PromptEnd)
+		if !p.in.Scan() {
+			fmt.Fprintln(p.out)
 			break
 		}
-		switch strings.ToLower(strings.TrimSpace(t.answers.Text())) {
+		switch strings.ToLower(strings.TrimSpace(p.in.Text())) {
 		case "y", "yes":
 			return true
 		case "", "n", "no":
 			return false
 		}
-		fmt.Fprintf(out, "%.20q is not an answer: type yes or no\n", t.answers.Text())
+		fmt.Fprintf(p.out, "%.20q is not an answer: type yes or no\n", p.in.Text())
 	}
-	fmt.Fprintln(out, "no answer, which counts as no; in a script, add --yes")
+	fmt.Fprintln(p.out, "no answer, which counts as no; in a script, add --yes")
 	return false
 }
 
-func (t *Terminal) readName(target, name string) bool {
-	fmt.Fprintf(t.Out, "%sTo delete %s, type its name: ", target, name)
-	if !t.answers.Scan() {
-		t.Say("\nno answer; in a script, add --yes")
+func (p prompt) readName(name string) bool {
+	fmt.Fprintf(p.out, "%sTo delete %s, type its name: ", p.target, name)
+	if !p.in.Scan() {
+		fmt.Fprintln(p.out, "\nno answer; in a script, add --yes")
 	}
-	return strings.TrimSpace(t.answers.Text()) == name
+	return strings.TrimSpace(p.in.Text()) == name
 }
 
 // PromptEnd is [plan.PromptEnd], for package relay.
@@ -78,5 +84,5 @@ const PromptEnd = plan.PromptEnd
 
 // ConfirmUntil is [Terminal.Ask] for package relay.
 func ConfirmUntil(ctx context.Context, in *bufio.Scanner, out io.Writer, question string) bool {
-	return (&Terminal{Out: out, answers: in}).Ask(ctx, question)
+	return (&Terminal{Out: out, run: answered{answers: in}}).Ask(ctx, question)
 }

@@ -22,10 +22,10 @@ func (t *Terminal) send(r plan.Record) bool {
 	return t.records != nil
 }
 
-func (t *Terminal) readRelayed(question string) bool {
-	fmt.Fprint(t.records, plan.Record{Question: question}.Encode())
-	defer fmt.Fprintln(t.records)
-	return t.answers.Scan() && t.answers.Text() == "y"
+func (p prompt) readRelayed(question string) bool {
+	fmt.Fprint(p.out, plan.Record{Question: question}.Encode())
+	defer fmt.Fprintln(p.out)
+	return p.in.Scan() && p.in.Text() == "y"
 }
 
 // Receive returns the standard output for a command on an instance. Its records become this

@@ -28,14 +28,14 @@ type Terminal struct {
 
 	records   io.Writer // if set, another machine renders the plan and the prompts
 	collector *lineWriter
-	answers   *bufio.Scanner
 	run       answered
 }
 
 // answered is how the changes of a command were decided.
 type answered struct {
-	hasStopped              bool // a dry run has come to one
-	isConfirmed, isDeclined bool // at any prompt
+	answers                 *bufio.Scanner // all prompts share it, because it reads ahead
+	hasStopped              bool           // a dry run has come to one
+	isConfirmed, isDeclined bool           // at any prompt
 }
 
 // Say prints a line.
@@ -78,7 +78,7 @@ func (t *Terminal) Confirm(ctx context.Context, question string) bool {
 
 // ConfirmDeletion is [Terminal.Confirm] with a prompt for the name of what is deleted.
 func (t *Terminal) ConfirmDeletion(ctx context.Context, name string) bool {
-	return !t.Stops() && (t.Yes || t.prompt(ctx, func(target string) bool { return t.readName(target, name) }))
+	return !t.Stops() && (t.Yes || t.ask(ctx, func(p prompt) bool { return p.readName(name) }))
 }
 
 // Stops reports whether this is a dry run, which has now come to a change. The command must then
