@@ -40,7 +40,7 @@ failure, and prints a report that omits account details. It needs a machine in
 the VPC that is not a member. From outside the VPC, it runs through Systems
 Manager on the instance that etcd-appliance template drill-host creates.`,
 		Example: "  etcd-appliance drill prod --total-loss",
-	}, command.Spec{Needs: command.Members, Changes: command.AfterPrompt, Send: sendDrill}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Members, Changes: command.AfterPrompt, Resumes: true, Send: sendDrill}, func(ctx context.Context, c *command.Call) error {
 		if err := openDrill(ctx, c, &o); err != nil {
 			return err
 		}

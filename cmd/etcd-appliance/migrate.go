@@ -27,7 +27,7 @@ two CAs, and end the migration in either direction: docs/migrate.md.`,
 quorum. finish commits too. Run this command before you move the clients if the cluster has
 one or two old members. migrate leave still cancels the migration afterwards.`,
 	})
-	finish := newMigrationCommand((*operation.Migrate).Finish, command.Spec{Needs: command.Members, Credentials: command.Instance}, &cobra.Command{
+	finish := newMigrationCommand((*operation.Migrate).Finish, command.Spec{Needs: command.Members, Credentials: command.Instance, Resumes: true}, &cobra.Command{
 		Use:   "finish",
 		Short: "remove the external members",
 		Long: `Show whether clients still use the external members, and prompt for confirmation. Then let

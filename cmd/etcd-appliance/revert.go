@@ -33,7 +33,7 @@ created with one are ignored: they belong to the client that renews it.`,
 			"  etcd-appliance revert prod --match '/services/*/config' --only-deleted --at 90m --yes",
 		Args: operator.CheckURL,
 	}, command.Spec{
-		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Prints: command.Data, IsArgument: command.IsURL,
+		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Resumes: true, Prints: command.Data, IsArgument: command.IsURL,
 		When: func(c *command.Call, spec *command.Spec) {
 			flags, isDryRun := c.Command.Flags(), c.Flag("dry-run") == "true" || c.Flag("json") == "true"
 			switch {

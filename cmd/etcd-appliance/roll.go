@@ -61,7 +61,7 @@ or terminate its instances, and to read the --bucket, if any. Without --stack,
 the hosted zone must be resolvable and the client ports reachable.`,
 		Example: "  etcd-appliance roll prod --to 3.7\n  etcd-appliance roll prod --to 3.7 --replace",
 	}, command.Spec{
-		Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt, Prints: command.Data,
+		Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt, Resumes: true, Prints: command.Data,
 		When: func(_ *command.Call, spec *command.Spec) {
 			if !f.replace { // the instance role may set the version tag
 				spec.Credentials = command.Instance

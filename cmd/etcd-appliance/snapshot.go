@@ -72,7 +72,7 @@ old data remains on the instances and in the archive.`,
 		Example: "  etcd-appliance snapshot restore --stack prod prod.db",
 		Args:    cobra.ExactArgs(1),
 	}, command.Spec{
-		Needs: command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Send: snapshot.Send,
+		Needs: command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Resumes: true, Send: snapshot.Send,
 	}, func(ctx context.Context, c *command.Call) error {
 		r.Version, r.Terminal = c.Version(), c.Terminal
 		return c.End(r.RestoreHere(ctx, c.Target, request, c.Args))

@@ -38,6 +38,8 @@ type Call struct {
 	NotHere error
 	// Needs chooses among the instances to which the command can be sent.
 	Needs relay.Needs
+	// Input is the standard input of a command that is sent; nil if it reads only answers.
+	Input []byte
 	// Observer reaches the members for an [Observer]; nil if this machine does.
 	Observer *relay.Observer
 	// Query is what an [Observer] is to print on an instance, instead of doing its work.

@@ -40,7 +40,7 @@ func TestSend_OmitsSecretsAndLocalFiles(t *testing.T) {
 	} {
 		call := call(t, Spec{Credentials: Instance, Changes: NoPrompt}, c.typed)
 		line := call.Line()
-		why := unsendable(call.Command.Flags(), line)
+		why := unsendable(call.Command.Flags(), line, nil)
 		if got := strings.Join(line, " "); got != c.sent || !strings.Contains(why, c.refusal) || (why == "") != (c.refusal == "") {
 			t.Errorf("%.100s: got %.100q and the refusal %q, want %.100q and %q", c.typed, got, why, c.sent, c.refusal)
 		}

@@ -65,14 +65,16 @@ func (c *Call) givenFlags() (given []*pflag.Flag) {
 }
 
 // unsendable returns why a command line cannot be sent to an instance, or an empty string.
-func unsendable(flags *pflag.FlagSet, line []string) string {
+func unsendable(flags *pflag.FlagSet, line []string, input []byte) string {
 	switch file, secret := cli.LocalFile.Given(flags), cli.Secret.Given(flags); {
 	case file != "":
 		return "--" + file + " names a file on this machine"
 	case secret != "":
 		return "the password of --" + secret + " would be recorded, and the instance needs none"
-	case !relay.Fits(line):
+	case !relay.Fits(line, nil):
 		return "the command line is longer than 32 KiB"
+	case !relay.Fits(line, input):
+		return "the command line and its input are too long together"
 	}
 	return ""
 }
@@ -90,7 +92,7 @@ func (c *Call) Shell(ctx context.Context) (relay.Shell, error) {
 // Send runs a command line on one of these instances, by default on one of the cluster's. If it
 // cannot, it returns why the command does not run here, with a hint to log in.
 func (c *Call) Send(ctx context.Context, out io.Writer, line []string, instances ...string) error {
-	if why := unsendable(c.Command.Flags(), line); why != "" {
+	if why := unsendable(c.Command.Flags(), line, c.Input); why != "" {
 		return c.refuseToSend(why)
 	}
 	shell, err := c.Shell(ctx)
@@ -101,7 +103,8 @@ func (c *Call) Send(ctx context.Context, out io.Writer, line []string, instances
 		instances = c.Instances()
 	}
 	sent := relay.Command{
-		Args: line, By: whoAmI(ctx) + ", through Systems Manager", Instances: instances, Needs: c.Needs,
+		Args: line, Input: c.Input, Resumes: c.resumes(),
+		By: whoAmI(ctx) + ", through Systems Manager", Instances: instances, Needs: c.Needs,
 		Shell: shell, In: c.In, Out: out, Err: c.Err,
 	}
 	settings, _ := c.Config()                                 // locate has returned its error
@@ -109,12 +112,18 @@ func (c *Call) Send(ctx context.Context, out io.Writer, line []string, instances
 	switch code, err := sent.Run(ctx); {
 	case errors.Is(err, relay.ErrUnavailable):
 		return cli.WithHint(errors.Join(c.NotHere, err), c.runThere())
+	case errors.Is(err, relay.ErrTooMuchOutput) && c.spec.Changes != Nothing && !c.DryRun:
+		return cli.WithHint(err, "the change may have been made, so check before you repeat it")
+	case errors.Is(err, relay.ErrTooMuchOutput):
+		return cli.WithHint(err, "select less, or "+c.runThere())
 	case err != nil || code == cli.ExitOK:
 		return err
 	default:
 		return cli.Exit(code)
 	}
 }
+
+func (c *Call) resumes() bool { return c.spec.Resumes && c.spec.Changes != Nothing && !c.DryRun }
 
 // Instances returns the running instances of the stack, or the one of --instance.
 func (c *Call) Instances() []string {
@@ -143,14 +152,16 @@ func (c *Call) Observe(ctx context.Context, except ...string) (*relay.Observer, 
 // findObserver lets an [Observer] run its own queries on an instance.
 func (c *Call) findObserver(ctx context.Context) (err error) {
 	line := c.line(nil, nil, "yes", "dry-run")
-	if why := unsendable(c.Command.Flags(), line); why != "" {
+	if why := unsendable(c.Command.Flags(), line, nil); why != "" {
 		return c.refuseToSend(why)
 	}
 	if c.Observer, err = c.Observe(ctx); err != nil {
 		return err
 	}
 	c.Observer.Args = line
-	if err := c.Observer.Check(ctx); err != nil {
+	if err := c.Observer.Check(ctx); errors.Is(err, relay.ErrOlderRelease) {
+		return errors.Join(c.NotHere, err) // with its own hint
+	} else if err != nil {
 		return cli.WithHint(errors.Join(c.NotHere, err), c.runThere())
 	}
 	c.Note("observing the cluster from %s through Systems Manager", c.Observer.Instance)

@@ -13,6 +13,9 @@ type Spec struct {
 
 	Lists   bool // it has --json, which it handles itself unless it changes something
 	Endless bool // it runs until it is stopped, so its silence is no wait
+	// Resumes is for a long change. On an instance it outlives its caller, and the same words attach
+	// to it again. Its dry run, like any other command, runs afresh and ends with its caller.
+	Resumes bool
 
 	// IsArgument tells its own first argument from the name of a cluster. A command without
 	// [cobra.Command.Args] has none, and one with Args alone takes only --stack.

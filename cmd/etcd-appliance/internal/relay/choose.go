@@ -26,6 +26,7 @@ type Needs struct {
 type candidate struct {
 	instance    string
 	isResumable bool
+	clock       string // its time, in seconds
 	err         error
 
 	Ready  bool // from /status
@@ -59,12 +60,12 @@ func (c *Command) choose(ctx context.Context) (*candidate, error) {
 func (c *Command) probe(ctx context.Context, instance string) *candidate {
 	text, err := c.Shell(ctx, instance, c.script(call("probe", c.StatusAddress)))
 	found, lines := &candidate{instance: instance, err: err}, strings.Fields(text)
-	if len(lines) == 0 {
+	if len(lines) < 2 {
 		found.err = cmp.Or(err, errors.New("the response is empty"))
 		return found
 	}
-	found.isResumable = lines[0] == "resumable"
-	for _, line := range lines[1:] {
+	found.isResumable, found.clock = lines[0] == "resumable", lines[1]
+	for _, line := range lines[2:] {
 		if body, err := unpack(line); err == nil {
 			_ = json.Unmarshal(body, found) // a daemon that is down only lowers the rank
 		}

@@ -1,5 +1,10 @@
 # The functions with which a laptop runs a command on an instance. They need nothing of the daemon,
-# so they work with every release. $job is a directory for one command line.
+# so they work with every release. The caller sets these variables:
+#   functions  this text
+#   job        the command's directory: named after its words if it resumes, and else random
+#   resumes    true for a long change, which outlives its caller
+#   lease      seconds of the caller's silence after which it counts as gone
+#   blocks     the limit of each output, in 512 bytes; empty for none
 
 # is_resumable: the command is running, or its result is unread and under 15 minutes old. An older
 # result would be mistaken for a new run's.
@@ -8,6 +13,10 @@ is_resumable() {
 }
 
 is_running() { [ ! -e "$job/code" ] && kill -0 "$(cat "$job/shell" 2>/dev/null)" 2>/dev/null; }
+
+is_run() { [ "$(cat "$job/run" 2>/dev/null)" = "$1" ]; }
+
+lock() { exec 9<"${job%/*}" && flock 9; }
 
 pack() { gzip | base64 -w0; }
 
@@ -30,34 +39,103 @@ query() {
   printf %s "$output" | pack
 }
 
+release() { locate && $program version </dev/null; }
+
 # probe ADDRESS prints what the choice of an instance depends on.
 probe() {
   locate
   if is_resumable; then echo resumable; else echo new; fi
+  date +%s
   for route in status copies; do
     curl --silent --fail --noproxy '*' --max-time 8 "http://$1/$route" | pack
     echo
   done
 }
 
-# start RUN USER ARGUMENT... starts the command, which outlives this script. RUN identifies the
-# caller's process, so that a request that arrives twice starts it once.
+# start RUN PROBED USER INPUT ARGUMENT... starts the command, which outlives this script. INPUT is
+# base64, or - for answers to prompts. A request that arrives twice starts it once: the directory
+# remembers RUN for a lease, and nothing starts later than a lease after the time PROBED.
 start() {
   (
-    mkdir -p -m 700 "${job%/*}" && exec 9>"$job.lock" && flock 9 || exit
-    [ "$(cat "$job/run" 2>/dev/null)" != "$1" ] && ! is_resumable || exit 0
+    mkdir -p -m 700 "${job%/*}" && lock || exit
+    ! is_run "$1" && ! is_resumable && [ "$(date +%s)" -lt $(($2 + lease)) ] || exit 0
     locate
-    rm -rf "$job" && mkdir "$job" && mkfifo "$job/in" && touch "$job/out" "$job/err" && echo "$1" >"$job/run" || exit
-    export job HOME="${HOME:-/root}" SUDO_USER="$2"
-    shift 2
-    cd / || exit
-    setsid sh -c '
-      timeout --foreground 1d "$@" 0<>"$job/in" >"$job/out" 2>"$job/err" &
+    ! $resumes || outdate
+    rm -rf "$job" && mkdir "$job" && cd "$job" && touch out err && printf %s "$functions" >functions || exit
+    if [ "$4" = - ]; then mkfifo in; else echo "$4" | base64 -d >in; fi || exit
+    echo "$1" >run && cd / || exit
+    export job resumes lease blocks HOME="${HOME:-/root}" SUDO_USER="$3"
+    exec </dev/null >/dev/null 2>&1
+    setsid sh -c '. "$job/functions"; guard "$1"' sh "$1" 9<&- &
+    shift 4
+    setsid sh -c '. "$job/functions"; supervise "$@"' sh $program "$@" 9<&- &
+    echo $! >"$job/shell"
+    wait_for test -s "$job/pid"
+  ) || exit
+}
+
+# outdate keeps the results of earlier changes from being resumed: the next change can undo them.
+outdate() {
+  for code in "${job%/*}"/[0-9a-f]*/code; do
+    [ ! -e "$code" ] || touch "${code%/*}/seen"
+  done
+}
+
+# wait_for COMMAND... returns when the command succeeds, or after 10 s.
+wait_for() {
+  for _ in $(seq 100); do
+    ! "$@" || break
+    sleep 0.1
+  done
+}
+
+# supervise COMMAND... runs it, and writes its exit code if all of its output was kept.
+supervise() {
+  {
+    {
+      timeout --foreground 1d "$@" 0<>"$job/in" 2>&3 3>&- &
       echo $! >"$job/pid"
       wait $!
-      echo $? >"$job/ending" && mv "$job/ending" "$job/code"' sh $program "$@" </dev/null >/dev/null 2>&1 9>&- &
-    echo $! >"$job/shell"
-  ) || exit
+      echo $? >"$job/ending"
+    } | keep out
+  } 3>&1 | keep err
+  [ -e "$job/cut" ] || mv "$job/ending" "$job/code"
+}
+
+# keep FILE copies an output, up to the limit. The command itself may write larger files, and head
+# would hold back a prompt.
+keep() {
+  (
+    trap '' XFSZ
+    [ -z "$blocks" ] || ulimit -f "$blocks"
+    exec cat >>"$job/$1"
+  ) || touch "$job/cut"
+}
+
+# hear notes that the caller is still there.
+hear() { touch "$job/heard" 2>/dev/null || :; }
+
+# guard RUN ends the command and removes its directory once nobody waits for it. It counts seconds,
+# because the clock can jump.
+guard() {
+  silent=0
+  while is_run "$1" && { [ $silent -lt "$lease" ] || { $resumes && is_resumable; }; }; do
+    sleep 1
+    silent=$((silent + 1))
+    ! rm "$job/heard" || silent=0
+    $resumes || [ ! -e "$job/seen" ] || stop
+  done
+  $resumes || stop
+  lock && is_run "$1" && rm -rf "$job"
+}
+
+has_ended() { ! is_running; }
+
+# stop interrupts the command, and kills what is left of it after 10 s.
+stop() {
+  interrupt
+  wait_for has_ended
+  has_ended || kill -s KILL -- $(in_container) "-$(cat "$job/shell")"
 }
 
 # answer OFFSET TEXT answers the prompt that ends at an offset of the output, once.
@@ -77,8 +155,8 @@ interrupt() {
   kill ${processes:-$(cat "$job/pid")}
 }
 
-# forget drops the output, which can contain values of keys.
-forget() { touch "$job/seen" && rm -f "$job/out" "$job/err"; }
+# forget drops the input and the output, which can contain values of keys.
+forget() { [ ! -d "$job" ] || { touch "$job/seen" && rm -f "$job/in" "$job/out" "$job/err"; }; }
 
 size() { wc -c <"$job/$1"; }
 
@@ -95,10 +173,12 @@ part() {
 # Systems Manager returns 24,000 characters.
 report() {
   [ -e "$job/out" ] || { echo lost; return; }
+  hear
   for _ in $(seq 50); do
     is_running && [ "$(size out)" -le "$1" ] && [ "$(size err)" -le "$2" ] || break
     sleep 0.2
   done
+  hear
   if is_running; then state=running; else state=$(cat "$job/code" 2>/dev/null || echo lost); fi
   written=$(size out)
   if [ -e "$job/answered.$written" ]; then answered=true; else answered=false; fi

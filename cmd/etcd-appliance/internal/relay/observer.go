@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 )
 
 // QueryFlag makes a command print the result of one named query, instead of doing its work.
@@ -28,13 +27,10 @@ type Observer struct {
 func (o *Observer) Check(ctx context.Context) error {
 	// With --help, only the flags are checked.
 	_, err := o.run(ctx, "--"+QueryFlag+"=check", "--help")
-	switch {
-	case err == nil:
-		return nil
-	case strings.Contains(err.Error(), "--"+QueryFlag):
-		return fmt.Errorf("%w: the release on the instances is too old; etcd-appliance update --release self replaces it", ErrUnavailable)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	return nil
 }
 
 // run returns the output of the first instance on which the command succeeds, or the first error.
@@ -45,8 +41,8 @@ func (o *Observer) run(ctx context.Context, flags ...string) (output []byte, fir
 		if err == nil {
 			output, err = unpack(text)
 		}
-		if err != nil {
-			firstErr = cmp.Or(firstErr, fmt.Errorf("%s: %w", instance, err))
+		if err != nil && firstErr == nil {
+			firstErr = cmp.Or(olderRelease(ctx, o.Shell, instance, err.Error()), fmt.Errorf("%s: %w", instance, err))
 		}
 		return err == nil
 	}

@@ -49,7 +49,7 @@ func TestObserver_TakesNoFailureForAResult(t *testing.T) {
 
 func TestObserver_NamesWhyItIsUnavailable(t *testing.T) {
 	for _, c := range []struct{ running, cause, want string }{
-		{"i-a", "AccessDenied", "AccessDenied"}, {"i-a", "unknown flag: --query", "update --release"}, {"", "", "no instance is running"},
+		{"i-a", "AccessDenied", "AccessDenied"}, {"", "", "no instance is running"},
 	} {
 		o := &Observer{Instances: listing(strings.Fields(c.running)...)}
 		o.Shell = func(context.Context, string, string) (string, error) { return "", errors.New(c.cause) }

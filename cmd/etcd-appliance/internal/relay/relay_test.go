@@ -17,11 +17,16 @@ import (
 type instance struct {
 	t   *testing.T
 	dir string
+	// The commands that run on it have these.
+	resumes bool
+	lease   time.Duration
+	input   []byte
 }
 
 func newInstance(t *testing.T, script string) *instance {
 	t.Parallel()
-	i := &instance{t, t.TempDir()}
+	i := &instance{t: t, dir: t.TempDir(), lease: time.Minute}
+	t.Cleanup(i.reboot)
 	for name, text := range map[string]string{"etcd-appliance": "echo >>" + i.dir + "/runs\n" + script, "curl": "exit 7"} {
 		if err := os.WriteFile(filepath.Join(i.dir, name), []byte("#!/bin/sh\n"+text), 0o700); err != nil {
 			t.Fatal(err)
@@ -30,11 +35,23 @@ func newInstance(t *testing.T, script string) *instance {
 	return i
 }
 
+// reboot ends the jobs. A guard can still create a file while its directory is removed.
+func (i *instance) reboot() {
+	for range 100 {
+		if os.RemoveAll(i.dir+"/jobs") == nil {
+			return
+		}
+	}
+}
+
 // shell cuts the output as Systems Manager does.
 func (i *instance) shell(ctx context.Context, _, script string) (string, error) {
 	cmd := exec.CommandContext(ctx, "sh", "-c", script)
 	cmd.Env = []string{"PATH=" + i.dir + ":" + os.Getenv("PATH")}
 	out, err := cmd.Output()
+	if exit, hasFailed := errors.AsType[*exec.ExitError](err); hasFailed {
+		err = errors.New("Failed: " + string(exit.Stderr))
+	}
 	return string(out[:min(len(out), 24000)]), err
 }
 
@@ -51,9 +68,17 @@ type outcome struct {
 
 func (i *instance) run(ctx context.Context, shell Shell, in io.Reader, args ...string) outcome {
 	var out, log strings.Builder
-	c := Command{Args: args, Instances: []string{"i-a"}, Shell: shell, In: in, Out: &out, Err: &log, dir: i.dir + "/jobs", outage: 100 * time.Millisecond}
+	c := i.command(shell, &out, args...)
+	c.In, c.Err = in, &log
 	code, err := c.Run(ctx)
 	return outcome{code, out.String(), log.String(), err}
+}
+
+func (i *instance) command(shell Shell, out io.Writer, args ...string) *Command {
+	return &Command{
+		Args: args, Input: i.input, Resumes: i.resumes, Instances: []string{"i-a"}, Shell: shell, Out: out, Err: io.Discard,
+		dir: i.dir + "/jobs", outage: 100 * time.Millisecond, lease: i.lease,
+	}
 }
 
 const asks = `echo plan; printf 'Replace? [y/N] '; read -r answer; echo "answer $answer"; printf 'Approve? [y/N] '; read -r answer; echo "then $answer"; exit 3`
@@ -120,6 +145,7 @@ func (i *instance) dropping(call string) Shell {
 
 func TestRun_ResumesAfterDroppedConnection(t *testing.T) {
 	i := newInstance(t, asks)
+	i.resumes = true
 	if got := i.run(t.Context(), i.dropping("answer"), strings.NewReader("y\n")); got.err == nil || errors.Is(got.err, ErrUnavailable) {
 		t.Fatalf("%+v", got)
 	}
@@ -131,6 +157,7 @@ func TestRun_ResumesAfterDroppedConnection(t *testing.T) {
 
 func TestRun_ShowsUnseenResultOnlyWhileItIsRecent(t *testing.T) {
 	i := newInstance(t, "exit 4")
+	i.resumes = true
 	for _, c := range []struct {
 		age  time.Duration
 		runs int
@@ -187,7 +214,7 @@ func TestChoose_FindsTheInstanceWithTheData(t *testing.T) {
 	}
 	shell := func(ctx context.Context, id, _ string) (string, error) {
 		a := answers[id]
-		return i.shell(ctx, id, functions+call("echo", a[0])+strings.TrimSpace(call("echo", a[1]))+"| pack; echo\n"+strings.TrimSpace(call("echo", a[2]))+"| pack")
+		return i.shell(ctx, id, functions+call("echo", a[0], "1")+strings.TrimSpace(call("echo", a[1]))+"| pack; echo\n"+strings.TrimSpace(call("echo", a[2]))+"| pack")
 	}
 	all := []string{"empty", "serving", "longest", "keeps"}
 	for _, c := range []struct {

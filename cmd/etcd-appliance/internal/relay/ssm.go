@@ -13,9 +13,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ssm/types"
 )
 
-// Fits reports whether a quoted command line has at most 32 KiB. With the functions, and in base64,
-// it then stays below the 64 KB of a Systems Manager document.
-func Fits(args []string) bool { return len(call(args...)) <= 32<<10 }
+// Fits reports whether a quoted command line and its encoded input have at most 32 KiB. With the
+// functions, and in base64, they then stay below the 64 KB of a Systems Manager document.
+func Fits(args []string, input []byte) bool {
+	return len(call(args...))+base64.StdEncoding.EncodedLen(len(input)) <= 32<<10
+}
 
 // SystemsManager returns a shell that uses Run Command. The comment appears in its history.
 func SystemsManager(settings aws.Config, comment string) Shell {

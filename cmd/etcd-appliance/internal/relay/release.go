@@ -1,0 +1,36 @@
+package relay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// ErrOlderRelease means that an instance has refused a command line that this program accepts.
+var ErrOlderRelease = errors.New("lacks what this command needs")
+
+// lacking matches how the released programs refuse what came after them. They have no other way to
+// say so, and their texts cannot change. The last is etcdctl's, for --endpoints before this release.
+var lacking = regexp.MustCompile(`etcd-appliance: ((?:unknown (?:command|flag)|this release has no query)\b.*)` +
+	`|conflicting environment variable.*(ETCDCTL_ENDPOINTS)`)
+
+// olderRelease returns [ErrOlderRelease], with the name of the instance's release, if that explains
+// what a failed command has printed. Otherwise it returns nil.
+func olderRelease(ctx context.Context, shell Shell, instance, printed string) error {
+	m := lacking.FindStringSubmatch(printed)
+	if m == nil {
+		return nil
+	}
+	release := "an older release"
+	text, _ := shell(ctx, instance, functions+call("release")) // the error is still right without the name
+	if words := strings.Fields(text); len(words) > 1 {
+		release = "release " + cli.Escaped(words[1])
+	}
+	return cli.WithHint(fmt.Errorf("%s runs %s, which %w (%s)", instance, release, ErrOlderRelease, cmp.Or(m[1], "etcdctl --endpoints")),
+		"install this release on the instances with etcd-appliance update --release self, or use the program of their release")
+}
