@@ -4,18 +4,31 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/etcdctl"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
+// etcdctlCall is one run of the command etcdctl.
+type etcdctlCall struct {
+	line    *etcdctl.Line
+	wrong   error // why there is no line
+	noInput bool  // every release sets it for a line that it sends without input
+}
+
 func newEtcdctlCommand() *cobra.Command {
-	var noInput bool
+	var e etcdctlCall
 	cmd := command.New(&cobra.Command{
 		Use:   "etcdctl ARGUMENT...",
 		Short: "read or write keys with etcdctl",
@@ -24,67 +37,149 @@ something is confirmed first.
 
 If this machine has etcdctl and a route to the members, the command signs a
 certificate with your permission kms:Sign. Otherwise it runs on an instance, with
-your permission ssm:SendCommand. Systems Manager then records the arguments and
-the output for 30 days, so the command asks before it sends or reads keys. It
-passes no standard input.`,
+your permission ssm:SendCommand. Systems Manager then records the arguments, the
+input and the output for 30 days, so the command asks before it sends or reads keys.
+
+An instance takes up to 16 KiB of input, and returns up to 4 MiB of output. A line
+with a password, a local file or a program to execute is not sent.`,
 		Example: "  etcd-appliance etcdctl --stack prod get /app/ --prefix\n  etcd-appliance etcdctl --stack prod member list -w table",
 		Args:    cobra.ArbitraryArgs,
 	}, command.Spec{
-		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, Prints: command.Data, PassesOn: true, Send: sendEtcdctl,
-		When: func(c *command.Call, spec *command.Spec) {
-			line := etcdctl.Line(c.Args)
-			if settings, _ := c.Config(); etcdctl.Program(&settings) == "" {
-				spec.Needs = command.Host
-			}
-			if !line.Changes() {
-				spec.Changes = command.Nothing
-			}
-			spec.Endless, c.PublicWords = line.Verb() == "watch", strings.Fields(line.Verb())
-		},
-	}, func(ctx context.Context, c *command.Call) error {
-		var members operator.Flags
-		settings, err := members.Config(c.Target)
-		if err != nil {
-			return err
-		}
-		endpoints, err := members.Members(&settings)
-		if err != nil {
-			return err
-		}
-		if !confirmEtcdctl(ctx, c, false) {
-			return operator.ErrCanceled
-		}
-		if noInput {
-			c.In = nil
-		}
-		operator.WaitsFor(ctx, "etcdctl")
-		return etcdctl.Run(ctx, c.Terminal, &settings, endpoints, c.Args)
-	})
-	cmd.Flags().BoolVar(&noInput, "no-input", false, "give etcdctl no input, because a relayed command's input never ends")
+		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, Prints: command.Data, PassesOn: true,
+		When: e.parse, Send: e.send,
+	}, e.run)
+	cmd.Flags().BoolVar(&e.noInput, "no-input", false, "give etcdctl no input, because a relayed command's input never ends")
 	_ = cmd.Flags().MarkHidden("no-input") // the flag exists
 	return cmd
 }
 
-func sendEtcdctl(ctx context.Context, c *command.Call) error {
-	line := etcdctl.Line(c.Args)
-	if line.Verb() == "snapshot" {
-		return cli.WithHint(errors.New("the file would stay on an instance"), "run etcd-appliance snapshot save FILE")
+// parse corrects the declaration for the line.
+func (e *etcdctlCall) parse(c *command.Call, spec *command.Spec) {
+	if e.line, e.wrong = etcdctl.Parse(c.Args, os.Getenv); e.wrong != nil {
+		spec.Needs, spec.Changes = command.AWS, command.Nothing
+		return
 	}
-	if !confirmEtcdctl(ctx, c, line.ShowsData()) {
-		return operator.ErrCanceled
+	if settings, _ := c.Config(); etcdctl.Program(&settings) == "" {
+		spec.Needs = command.Host
+	} else if e.line.HasLocalEndpoint() { // a tunnel is a route
+		spec.Needs = command.AWS
 	}
-	return c.Send(ctx, c.Out, append([]string{"etcdctl", "--yes", "--no-input", "--"}, line...))
+	if !e.line.Changes() {
+		spec.Changes = command.Nothing
+	}
+	spec.Endless, c.PublicWords = e.line.IsEndless(), strings.Fields(e.line.Verb())
 }
 
-// confirmEtcdctl reports whether the command is to run.
-func confirmEtcdctl(ctx context.Context, c *command.Call, isRecorded bool) bool {
-	line := etcdctl.Line(c.Args)
-	if !isRecorded && !line.Changes() && !c.DryRun {
-		return true
+func (e *etcdctlCall) run(ctx context.Context, c *command.Call) error {
+	if e.wrong != nil {
+		return e.wrong
 	}
-	return c.Aside(func() bool {
-		if line.Changes() && !c.Yes || c.DryRun {
-			c.Show("Runs", "etcdctl %s, as root of %s", cli.Escaped(strings.Join(line, " ")), cmp.Or(c.Name, "the cluster"))
+	if e.noInput { // release 75a8990e sends any line
+		if err := e.line.CheckRelayed(); err != nil {
+			return err
+		}
+		c.In = nil
+	}
+	var members operator.Flags
+	settings, err := members.Config(c.Target)
+	if err != nil {
+		return err
+	}
+	endpoints := e.line.Endpoints()
+	if len(endpoints) == 0 {
+		if endpoints, err = members.Members(&settings); err != nil {
+			return err
+		}
+	} else if c.Name == "" { // they need not be this host's cluster
+		c.Identify = func(context.Context) plan.Target { return plan.Target{Endpoints: endpoints} }
+	}
+	if err := e.confirm(ctx, c, false); err != nil {
+		return err
+	}
+	operator.WaitsFor(ctx, "etcdctl")
+	if e.line.ReadsInput() {
+		defer operator.Hush(ctx)()
+	}
+	return etcdctl.Run(ctx, c.Terminal, &settings, endpoints, e.line)
+}
+
+func (e *etcdctlCall) send(ctx context.Context, c *command.Call) error {
+	if e.wrong != nil {
+		return e.wrong
+	}
+	var members operator.Flags
+	settings, err := members.Config(c.Target)
+	if err != nil {
+		return err
+	}
+	if etcdctl.Program(&settings) == "" && c.Flag("instance") == "" {
+		c.NotHere = etcdctl.ErrNotInstalled
+	}
+	if err := e.line.CheckRelayed(); err != nil {
+		return errors.Join(c.NotHere, err)
+	}
+	if err := e.confirm(ctx, c, e.line.ShowsData()); err != nil {
+		return err
+	}
+	own := []string{"etcdctl", "--yes", "--no-input", "--"}
+	if e.line.ReadsInput() {
+		own = []string{"etcdctl", "--yes", "--"}
+		if c.Input, err = readInput(ctx, c); err != nil {
+			return err
+		}
+	}
+	// An instance connects to its own member, and a machine with a route to all of them.
+	if e.line.NeedsEachMember() && c.Flag("instance") == "" {
+		all, err := members.Members(&settings)
+		if err != nil {
+			return err
+		}
+		if err = c.Send(ctx, c.Out, slices.Concat(own, e.line.WithEndpoints(all).Words())); !errors.Is(err, relay.ErrOlderRelease) {
+			return err
+		}
+		c.Note("warning: %v; trying with its own member only", err)
+	}
+	return c.Send(ctx, c.Out, slices.Concat(own, e.line.Words()))
+}
+
+// readInput leaves the read running after an interruption, because a read cannot be canceled.
+func readInput(ctx context.Context, c *command.Call) ([]byte, error) {
+	if isTyped(c.In) {
+		c.Note("type the input for etcdctl, and end it with Ctrl-D")
+	}
+	defer operator.Hush(ctx)()
+	var input []byte
+	read := make(chan error, 1)
+	go func() {
+		var err error
+		input, err = etcdctl.ReadInput(c.In)
+		read <- err
+	}()
+	select {
+	case err := <-read:
+		return input, err
+	case <-ctx.Done():
+		return nil, operator.ErrCanceled
+	}
+}
+
+func isTyped(in io.Reader) bool {
+	file, ok := in.(*os.File)
+	return ok && term.IsTerminal(int(file.Fd()))
+}
+
+// confirm returns nil if the line is to run.
+func (e *etcdctlCall) confirm(ctx context.Context, c *command.Call, isRecorded bool) error {
+	if !isRecorded && !e.line.Changes() && !c.DryRun {
+		return nil
+	}
+	if e.line.ReadsInput() && !c.Yes && !c.DryRun && !isTyped(c.In) {
+		return cli.UsageError(cli.WithHint(errors.New("standard input is for etcdctl "+e.line.Verb()+", so it cannot answer the prompt"),
+			"add --yes; --dry-run shows the plan"))
+	}
+	isConfirmed := c.Aside(func() bool {
+		if e.line.Changes() && !c.Yes || c.DryRun {
+			c.Show("Runs", "%s, as root of %s", e.line, cmp.Or(c.Name, "the cluster"))
 		}
 		if isRecorded {
 			c.Show("Recorded", "Systems Manager keeps the keys and values of this command and its output for 30 days,")
@@ -92,4 +187,8 @@ func confirmEtcdctl(ctx context.Context, c *command.Call, isRecorded bool) bool 
 		}
 		return c.Confirm(ctx, "Continue?")
 	})
+	if !isConfirmed {
+		return operator.ErrCanceled
+	}
+	return nil
 }
