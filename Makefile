@@ -267,6 +267,11 @@ machine-test walk machine-rest: machines
 	$(call say,machines)
 	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 8 $(if $(filter keep,$(MACHINES)),-timeout 0) $(SELECTED) $(TESTFLAGS) ./sim/localcloud/machine
 
+.PHONY: playground
+playground: build machines ## keep the cloud of the machines up until Ctrl-C, to type commands by hand (as root)
+	go build $(TAGS) -o bin/playground ./sim/localcloud/machine/playground
+	bin/playground up $(or $(ARCHIVE),.cache/dist/etcd-appliance_*_linux_*.tar.gz)
+
 # The modules of the Node example in docs/clients.md.
 CLIENTS := .cache/clients/node_modules/.package-lock.json
 .PHONY: clients

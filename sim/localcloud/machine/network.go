@@ -39,6 +39,17 @@ func Laptop() (enter []string, err error) {
 		"ip", "-netns", "laptop", "-batch", "-")
 }
 
+// Nameserver is the address of the VPC's name server.
+const Nameserver = dnsAddress
+
+// App creates the network namespace app, a host in the VPC that is no instance.
+func App() error {
+	if err := ip("netns add app\nlink add app type veth peer name eth0 netns app\nlink set app master br0 up"); err != nil {
+		return err
+	}
+	return feed("link set lo up\naddr add 10.0.250.1/16 dev eth0\nlink set eth0 up", "ip", "-netns", "app", "-batch", "-")
+}
+
 // connect creates the network namespace of a machine, with an interface on the bridge.
 func (m *Machine) connect() error {
 	port := "v" + m.ID[len(m.ID)-10:] // 15 characters at most
