@@ -75,7 +75,7 @@ func (e *etcdctlCall) run(ctx context.Context, c *command.Call) error {
 		return e.wrong
 	}
 	if e.noInput { // release 75a8990e sends any line
-		if err := e.line.CheckRelayed(); err != nil {
+		if err := e.line.CheckReceived(); err != nil {
 			return err
 		}
 		c.In = nil
