@@ -87,6 +87,9 @@ func (u user) createsShop(t *testing.T) {
 func (u user) enforces(t *testing.T) {
 	u.types(t, "n\n", 1, "Systems Manager keeps the keys and values.*canceled", "etcdctl --stack shop put /legacy/a 1")
 	u.types(t, "y\n", 0, "OK", "etcdctl --stack shop put /legacy/a 1")
+	u.types(t, "\nput /legacy/a 2\n\n\n", 0, "SUCCESS", "etcdctl --stack shop --yes txn")
+	u.types(t, "", 0, "(is healthy.*){3}", "etcdctl --stack shop endpoint health")
+	u.types(t, "", 1, "would run there, as root", "etcdctl --stack shop --yes lock L -- id")
 	const admit = "admit app --prefix /app/ --enforce --stack shop"
 	u.types(t, "n\n", 1, "Admits +app: /app/.*Locks out +the clients of /legacy/.*Connected.*canceled", admit)
 	u.types(t, "", 0, "Authentication Status: false", "etcdctl auth status --stack shop")

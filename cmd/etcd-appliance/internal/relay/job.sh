@@ -70,9 +70,11 @@ start() {
     shift 4
     setsid sh -c '. "$job/functions"; supervise "$@"' sh $program "$@" 9<&- &
     echo $! >"$job/shell"
-    wait_for test -s "$job/pid"
+    wait_for can_interrupt
   ) || exit
 }
+
+can_interrupt() { [ -s "$job/pid" ] || has_ended; }
 
 # outdate keeps the results of earlier changes from being resumed: the next change can undo them.
 outdate() {

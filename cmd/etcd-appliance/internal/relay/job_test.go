@@ -187,10 +187,22 @@ func TestRun_RefusesOutputPastTheLimit(t *testing.T) {
 	}
 }
 
+// Amazon Linux's sh is bash, and the unit of ulimit depends on the shell.
 func TestRun_LimitsOnlyTheOutput(t *testing.T) {
-	i := newInstance(t, `head -c 9000000 /dev/zero >"${0%/*}/database" && head -c 4194304 /dev/zero`)
-	if got := i.run(t.Context(), i.shell, nil); got.err != nil || got.code != 0 || len(got.out) != 4<<20 {
-		t.Errorf("%v: code %d after %d bytes", got.err, got.code, len(got.out))
+	for _, shell := range []string{"/bin/sh", "/bin/bash"} {
+		t.Run(shell, func(t *testing.T) {
+			i := newInstance(t, `head -c 9000000 /dev/zero >"${0%/*}/database" && head -c "$1" /dev/zero`)
+			if err := os.Symlink(shell, i.dir+"/sh"); err != nil {
+				t.Fatal(err)
+			}
+			if got := i.run(t.Context(), i.shell, nil, "4194304"); got.err != nil || got.code != 0 || len(got.out) != 4<<20 {
+				t.Errorf("%v: code %d after %d bytes", got.err, got.code, len(got.out))
+			}
+			if got := i.run(t.Context(), i.dropping("start"), nil, "6000000"); got.err == nil {
+				t.Error("no error")
+			}
+			i.until("the output is cut", func() bool { return i.has("jobs/*/cut") })
+		})
 	}
 }
 
