@@ -98,6 +98,12 @@ func Silence(instance string) Report {
 	return Report{DaemonSilent, text, Remedy{Revive, instance}}
 }
 
+// Unreachable returns the report for an instance in service that is no member and does not respond.
+func Unreachable(instance string) Report {
+	text := instance + " is in service, but is no member and does not respond: the group launches no replacement for it"
+	return Report{InstanceUnreachable, text, Remedy{Replace, instance}}
+}
+
 // Codes returns all codes, sorted.
 func Codes() []Code {
 	return []Code{

@@ -152,17 +152,17 @@ func (t *turn) mayRecover() bool {
 }
 
 // afterQuorumLoss reports whether this instance replaces a cluster whose quorum cannot return now.
-// Otherwise it returns the reason.
-func (t *turn) afterQuorumLoss() (string, bool) {
+// Otherwise it returns the reason, and the end of the wait if nothing else is missing.
+func (t *turn) afterQuorumLoss() (why string, at time.Time, isDue bool) {
 	c := t.takeCensus(t.Cluster.Remaining)
 	if why := t.recoveryBlocked(c); why != "" {
-		return "not replacing the cluster: " + why, false
+		return "not replacing the cluster: " + why, time.Time{}, false
 	}
 	if wait := t.waitBeforeRecovery(c); !t.quorumEnded.hasLasted(t.Now, wait) {
 		left := wait - t.Now.Sub(t.quorumEnded.since).Truncate(time.Minute) // each new reason is logged
-		return countdownBegins + left.String() + countdownEnds, false
+		return countdownBegins + left.String() + countdownEnds, t.quorumEnded.since.Add(wait), false
 	}
-	return "", true
+	return "", time.Time{}, true
 }
 
 // waitBeforeRecovery returns how long the quorum must have been terminated. The proof is final, but
@@ -183,7 +183,7 @@ func (t *turn) defersRecovery() bool {
 const countdownBegins, countdownEnds = "waiting up to ", " before this instance replaces the cluster"
 
 // RecoversWithin returns the time in a daemon's reason if that announces an automatic recovery, and
-// otherwise an empty string.
+// otherwise an empty string. It is for daemons of releases without [Decision.RecoversAt].
 func RecoversWithin(why string) string {
 	_, rest, _ := strings.Cut(why, countdownBegins)
 	if left, _, found := strings.Cut(rest, countdownEnds); found {

@@ -31,7 +31,7 @@ func (t *turn) reportUnreachable(v *verdict) {
 		}
 		atMost(&v.needs.Peers, slow)
 		if t.isUnreachable(in) {
-			v.advise(InstanceUnreachable, in.ID+" is in service, but is no member and does not respond: the group launches no replacement for it", Remedy{Replace, in.ID})
+			v.reports = append(v.reports, Unreachable(in.ID))
 		}
 	}
 }

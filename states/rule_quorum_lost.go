@@ -20,7 +20,8 @@ func (t *turn) recoverCluster(v *verdict) {
 	}
 	atMost(&v.needs.Peers, medium)
 	atMost(&v.needs.Holders, slow)
-	why, isDue := t.afterQuorumLoss()
+	why, at, isDue := t.afterQuorumLoss()
+	v.recoversAt = at
 	v.why = "too many members are terminated for a quorum: " + why
 	switch replace := t.replaceCluster(t.quorumEnded.since); {
 	case !isDue:

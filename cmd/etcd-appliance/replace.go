@@ -8,9 +8,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/terminate"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -45,7 +47,7 @@ if the instance may have the only copy of a write.`,
 		}
 		r.Terminal, r.Instance, r.Terminate = c.Terminal, c.Args[0], groups.Terminate
 		r.Describe = func(ctx context.Context) (terminate.Group, error) { return describeGroup(ctx, groups) }
-		if r.Survey, err = surveyWithout(ctx, c, &settings, r.Instance); err != nil {
+		if r.View, err = viewFor(ctx, c, &settings, r.Instance); err != nil {
 			return err
 		}
 		return r.Run(ctx)
@@ -67,15 +69,24 @@ func describeGroup(ctx context.Context, groups operator.Groups) (terminate.Group
 	return g, nil
 }
 
-// surveyWithout asks another instance than the one that is replaced, which may be cut off. If none
-// knows the members, it reads CloudWatch.
-func surveyWithout(ctx context.Context, c *command.Call, settings *config.Config, id string) (look.Surveyor, error) {
-	observer, err := c.Observe(ctx, id)
-	return func(ctx context.Context) (*status.Survey, error) {
-		v, err := look.Survey(c.Target).Through(ctx, observer)
-		if isUnknown := err != nil || len(v.Members) == 0; isUnknown && c.Stack != nil && settings.LogGroup != "" {
-			return look.InCloudWatch(c.Stack, settings)(ctx)
-		}
-		return v, err
-	}, err
+// viewFor prefers another instance to the one that is replaced, which may be cut off. But that one
+// may also be the last that responds.
+func viewFor(ctx context.Context, c *command.Call, settings *config.Config, id string) (func(context.Context) (*cluster.View, error), error) {
+	source, err := look.Source(ctx, settings)
+	if err != nil {
+		return nil, err
+	}
+	others, err := c.Observe(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	observers := []*relay.Observer{others}
+	if others != nil {
+		itself := func(context.Context) ([]string, error) { return []string{id}, nil }
+		observers = append(observers, &relay.Observer{Args: others.Args, Shell: others.Shell, Instances: itself})
+	}
+	for _, o := range observers {
+		source.Live = append(source.Live, func(ctx context.Context) (*status.Survey, error) { return look.Survey(c.Target).Through(ctx, o) })
+	}
+	return source.View, nil
 }

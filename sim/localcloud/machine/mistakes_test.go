@@ -40,7 +40,7 @@ type shopStep struct {
 }
 
 // TestMistakes rolls wrong settings out to the stack that create makes, and cuts the power of its
-// hosts, while a client writes.
+// hosts, while a client writes. In the cluster bank, it also checks what status shows meanwhile.
 func TestMistakes(t *testing.T) {
 	long(t)
 	for name, steps := range map[string][]shopStep{
@@ -51,8 +51,9 @@ func TestMistakes(t *testing.T) {
 			{"a plain update is rolled back by AWS", (*shop).failsPlainUpdate},
 		},
 		"bank": {
-			{"a voter that does not serve goes first", (*shop).rollsBackVoter},
-			{"two hosts die", (*shop).losesTwoHosts},
+			{"a good update", sampled((*shop).updatesWell, expected{titles: "Updating", isCalm: true})},
+			{"a voter that does not serve goes first", sampled((*shop).rollsBackVoter, expected{titles: "Rolling back"})},
+			{"two hosts die", sampled((*shop).losesTwoHosts, expected{titles: "Quorum lost|Cluster unreachable"})},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -167,6 +168,12 @@ func (l *laptop) refusesMistakes(t *testing.T) {
 	}
 	l.run(t, "y\n", 1, "and not 3.9", "roll", "--stack", l.name, "--to", "3.9")
 	l.run(t, "", 0, "The archive has no kept data.*On i-.*No data is kept", "kept", "list", "--stack", l.name)
+}
+
+func (s *shop) updatesWell(t *testing.T) {
+	s.unharmed(t, func() {
+		s.run(t, "y\n", 0, "are all replaced.*is updated and healthy", "update", s.name, "--etcd-arg=--snapshot-count=20000")
+	})
 }
 
 // rollsBack has a value that only etcd can refuse.

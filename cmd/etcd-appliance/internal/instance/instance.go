@@ -39,7 +39,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	debug.SetGCPercent(50) // the collector has little to do, and etcd needs the memory
 	c.UseStoredKeys()
 	board := status.NewBoard(version, rules(&c))
-	board.Zone, board.Behaviour = c.HostedZone, behaviourOf(&c)
+	board.Zone, board.Regions, board.Behaviour = c.HostedZone, c.ActiveRegions, behaviourOf(&c)
 	log, flush := openLog(&c, board, out)
 	defer flush()
 	for _, warning := range c.Warnings() {

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
@@ -232,7 +235,7 @@ func (d *deletion) distrustRole(ctx context.Context) error {
 func (d *deletion) awaitArchived(ctx context.Context) error {
 	d.say("Waiting for the leader to confirm that the archive is current.")
 	now := time.Now()
-	err := d.awaitSurvey(ctx, d.stack, 40*d.pause, func(v *status.Survey) error { return archivedSince(v.Here.Archive, now) })
+	err := d.awaitSurvey(ctx, d.stack, 40*d.pause, func(v *cluster.View) error { return archivedSince(v.Here.Archive, now) })
 	if isObserved(err) {
 		return refuse("see etcd-appliance status --stack "+d.stack.name+forceHint, "nothing was deleted, because the last writes may not be archived: %w", err)
 	}
@@ -258,7 +261,6 @@ const hookTimeout = 5 * time.Minute
 // changes are archived. AWS does not document that the deletion of a stack waits for hooks.
 func (d *deletion) drain(ctx context.Context) error {
 	d.say("Stopping the members, which archive their last writes.")
-	operator.WaitsFor(ctx, "the instances to terminate")
 	begun := time.Now()
 	if _, err := autoscaling.NewFromConfig(d.aws).UpdateAutoScalingGroup(ctx, &autoscaling.UpdateAutoScalingGroupInput{
 		AutoScalingGroupName: d.group.AutoScalingGroupName, MinSize: aws.Int32(0), DesiredCapacity: aws.Int32(0),
@@ -268,7 +270,10 @@ func (d *deletion) drain(ctx context.Context) error {
 	if err := d.await(ctx, func(ctx context.Context) (bool, error) {
 		g, err := d.groupNamed(ctx, d.group.name())
 		if err == nil && !g.isEmpty() && time.Since(begun) > 6*hookTimeout {
-			return true, refuse("resume the group's processes and remove any scale-in protection, then run the command again", "%s still has instances", g.name())
+			return true, refuse("resume the group's processes and remove any scale-in protection, then run the command again", "%s still has %s", g.name(), list(g.instancesIn("")))
+		}
+		if !g.isEmpty() {
+			operator.WaitsFor(ctx, "the termination of "+g.describeLeaving())
 		}
 		return err == nil && g.isEmpty(), err
 	}); err != nil {
@@ -287,6 +292,16 @@ func (d *deletion) drain(ctx context.Context) error {
 		d.say("warning: an instance may have terminated before it had archived its last writes; its log in CloudWatch names them")
 	}
 	return nil
+}
+
+// describeLeaving names the instances of a group that is scaled to zero. The hook holds one whose
+// daemon is dead until it times out.
+func (g *group) describeLeaving() string {
+	text := strings.Join(g.instancesIn(""), ", ")
+	if len(g.instancesIn(string(types.LifecycleStateTerminatingWait))) > 0 {
+		text += fmt.Sprintf(": the hook waits up to %.0f minutes for a daemon that does not respond", hookTimeout.Minutes())
+	}
+	return text
 }
 
 // showKept says how to get the data back.

@@ -21,6 +21,7 @@ import (
 	logstypes "github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
@@ -51,8 +52,8 @@ type desk struct {
 	badVersion   atomic.Value // of the launch template, whose launches are abandoned
 	badStays     atomic.Bool  // unless this is set: their members vote, do not serve, and wait in the hook
 
-	listsAll  atomic.Bool  // the status has a member for each instance
 	unhealthy sync.Map     // the instances in service whose members are
+	reports   sync.Map     // by instance
 	fewest    atomic.Int32 // healthy members in service, since it was set
 }
 
@@ -161,12 +162,18 @@ func (d *desk) members(c *awsfake.Cloud) (members []status.Member) {
 }
 
 func (d *desk) statuses(leader string, members []status.Member, now time.Time) (all []status.Status) {
-	if !d.listsAll.Load() {
-		return []status.Status{d.status(leader, now)}
+	version, _ := d.etcd.Load().(string)
+	for i := range members {
+		if members[i].Version = cmp.Or(version, "3.7.4"); members[i].Instance == leader {
+			members[i].Role = status.Leader
+		}
 	}
 	for _, m := range members {
 		s := d.status(m.Instance, now)
-		s.Members.List, s.Ready = members, s.Ready && m.Health.Is == states.Yes
+		s.Members.List, s.Ready, s.Member.Role = members, s.Ready && m.Health.Is == states.Yes, m.Role
+		if reports, has := d.reports.Load(m.Instance); has {
+			s.Reports, _ = reports.([]states.Report)
+		}
 		all = append(all, s)
 	}
 	return all
@@ -174,16 +181,13 @@ func (d *desk) statuses(leader string, members []status.Member, now time.Time) (
 
 func (d *desk) status(instance string, now time.Time) status.Status {
 	problem, _ := d.archiveError.Load().(string)
-	version, _ := d.etcd.Load().(string)
 	yes := status.Fact{Is: states.Yes}
 	s := status.Status{
 		API: status.API, At: now, Instance: instance, Ready: true, Group: status.Group{Desired: 5},
 		Archive:  &status.Archive{Complete: aws.Time(now.Add(-time.Duration(d.archiveLag.Load()))), Error: problem},
 		Etcd:     status.Etcd{Installed: []string{"3.5.36", "3.6.17", "3.7.4"}},
 		Database: &status.Database{Size: 1 << 30},
-		Members: status.Members{Known: yes, List: []status.Member{
-			{ID: "1", Instance: instance, Role: status.Leader, Health: yes, Version: cmp.Or(version, "3.7.4")},
-		}},
+		Members:  status.Members{Known: yes},
 	}
 	if d.sick.Load() {
 		s.Ready, s.NotReady, s.Members.Known.Is = false, "no quorum", states.No
@@ -198,7 +202,7 @@ func (d *desk) awaitHealthy() { d.awaitStatus(true) }
 
 func (d *desk) awaitStatus(healthy bool) {
 	since := time.Now()
-	d.must(d.session.awaitSurvey(d.Context(), d.stack(), time.Minute, func(v *status.Survey) error {
+	d.must(d.session.awaitSurvey(d.Context(), d.stack(), time.Minute, func(v *cluster.View) error {
 		if v.Healthy != healthy || v.Here.At.Before(since) {
 			return fmt.Errorf("the problems are %q", v.Problems)
 		}

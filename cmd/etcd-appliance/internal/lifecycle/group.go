@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -12,9 +11,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -23,8 +22,8 @@ import (
 type group types.AutoScalingGroup
 
 // group returns the group that the templates give a cluster.
-func (s *Session) group(ctx context.Context, cluster string) (*group, error) {
-	return s.groupNamed(ctx, operator.GroupPrefix+cluster)
+func (s *Session) group(ctx context.Context, name string) (*group, error) {
+	return s.groupNamed(ctx, operator.GroupPrefix+name)
 }
 
 func (s *Session) groupNamed(ctx context.Context, name string) (*group, error) {
@@ -64,10 +63,6 @@ func (g *group) stackName() string { return g.tag("aws:cloudformation:stack-name
 
 func (g *group) isEmpty() bool { return g == nil || len(g.Instances) == 0 }
 
-func (g *group) has(instance string) bool {
-	return g != nil && slices.ContainsFunc(g.Instances, func(i types.Instance) bool { return aws.ToString(i.InstanceId) == instance })
-}
-
 func (g *group) tag(key string) string {
 	if g == nil {
 		return ""
@@ -88,16 +83,21 @@ func (s *Session) logOf(k *stack) *cloudwatch.Group {
 }
 
 // survey returns what status --stack shows.
-func (s *Session) survey(ctx context.Context, k *stack) (*status.Survey, error) {
+func (s *Session) survey(ctx context.Context, k *stack) (*cluster.View, error) {
 	g, err := s.groupOf(ctx, k)
 	if err != nil {
 		return nil, err
 	}
-	sent, err := s.logOf(k).Statuses(ctx)
-	if err != nil {
-		return nil, err
+	return s.view(ctx, k.cluster(), g)
+}
+
+// view accepts a group that does not exist.
+func (s *Session) view(ctx context.Context, name string, g *group) (*cluster.View, error) {
+	source := cluster.Source{AWS: s.aws, LogGroup: cloudwatch.GroupOf(name)}
+	if g != nil {
+		source.Group = g.name()
 	}
-	return status.Remote(sent, g.has, time.Now()), nil
+	return source.View(ctx)
 }
 
 // observed is an objection to a status that was read, unlike the error of a request.
@@ -106,7 +106,7 @@ type observed struct{ error }
 func isObserved(err error) bool { return errors.As(err, &observed{}) }
 
 // awaitSurvey waits for a status without an objection, and returns the last one after a limit.
-func (s *Session) awaitSurvey(ctx context.Context, k *stack, limit time.Duration, objection func(*status.Survey) error) error {
+func (s *Session) awaitSurvey(ctx context.Context, k *stack, limit time.Duration, objection func(*cluster.View) error) error {
 	deadline := time.Now().Add(limit)
 	return s.await(ctx, func(ctx context.Context) (bool, error) {
 		v, err := s.survey(ctx, k)
@@ -125,8 +125,8 @@ func (s *Session) awaitSurvey(ctx context.Context, k *stack, limit time.Duration
 	})
 }
 
-func readClaim(ctx context.Context, zone, cluster string) (states.Claim, error) {
-	store, err := connect.Claim(&config.Config{HostedZone: "/hostedzone/" + zone}, cluster)
+func readClaim(ctx context.Context, zone, name string) (states.Claim, error) {
+	store, err := connect.Claim(&config.Config{HostedZone: "/hostedzone/" + zone}, name)
 	if err != nil {
 		return states.Claim{}, err
 	}

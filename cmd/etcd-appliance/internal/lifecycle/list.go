@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 )
 
 // Cluster is a line of the command list.
@@ -105,7 +103,7 @@ func (s *Session) stacks(ctx context.Context) (all []*stack, err error) {
 // addHealth takes an error for a problem, because the caller may read the logs of only some clusters.
 func (s *Session) addHealth(ctx context.Context, c *Cluster, g *group) {
 	c.Instances = int(aws.ToInt32(g.DesiredCapacity))
-	sent, err := cloudwatch.OpenWith(s.aws, cloudwatch.GroupOf(strings.TrimPrefix(g.name(), operator.GroupPrefix))).Statuses(ctx)
+	v, err := s.view(ctx, strings.TrimPrefix(g.name(), operator.GroupPrefix), g)
 	if err != nil {
 		c.Problem = err.Error()
 		if strings.HasSuffix(c.StackState, "E_COMPLETE") {
@@ -113,7 +111,6 @@ func (s *Session) addHealth(ctx context.Context, c *Cluster, g *group) {
 		}
 		return
 	}
-	v := status.Remote(sent, g.has, time.Now())
 	c.Health, c.Healthy, c.Etcd = v.Verdict.Title, v.Healthy, cmp.Or(v.Here.Etcd.Running, c.Etcd)
 	if !v.Healthy {
 		c.Problem = v.Verdict.Cause

@@ -12,8 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/terminate"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -21,9 +21,6 @@ const (
 	launchingHook = "etcd-appliance-launching" // of the template
 	// longestProtection is below the hour after which a refresh that waits for protected instances fails.
 	longestProtection = 45 * time.Minute
-	// currentStatus is the age up to which no heartbeat is missing. A daemon also sends its status
-	// as soon as a voter's health changes.
-	currentStatus = status.HeartbeatEvery + 10*time.Second
 	// longerThanRestart is how long a member in service must have been unhealthy to go first.
 	longerThanRestart = 30 * time.Second
 )
@@ -48,7 +45,7 @@ type moment struct {
 	group      *group
 	refresh    astypes.InstanceRefresh // the newest; zero if there is none
 	isUpdating bool                    // CloudFormation has not begun the rollback
-	survey     *status.Survey          // nil if there is none
+	view       *cluster.View           // nil if there is none
 }
 
 // cancel starts the rollback, unless the update has ended meanwhile.
@@ -115,7 +112,7 @@ func (r *rollback) look(ctx context.Context, k *stack) (*moment, error) {
 		return nil, err
 	}
 	if k.isMonitored() {
-		m.survey, _ = r.survey(ctx, k) // without one, no instance is ended
+		m.view, _ = r.survey(ctx, k) // without one, no instance is ended
 	}
 	m.at = time.Now()
 	return m, nil
@@ -211,38 +208,31 @@ func (m *moment) isOutdated(i *astypes.Instance) bool {
 
 // member returns a zero member, whose health is unknown, if the instance has none.
 func (m *moment) member(id string) status.Member {
-	for i := 0; m.survey != nil && i < len(m.survey.Members); i++ {
-		if m.survey.Members[i].Instance == id {
-			return m.survey.Members[i]
-		}
+	if m.view == nil || m.view.MemberOf(id) == nil {
+		return status.Member{}
 	}
-	return status.Member{}
+	return *m.view.MemberOf(id)
 }
 
-// mayEnd reports whether a current status shows that an instance is no healthy voter, and that the
-// cluster does not need it.
+// mayEnd reports whether an instance is no healthy voter, and the cluster may lose it.
 func (m *moment) mayEnd(in *astypes.Instance, ended []string) bool {
-	if m.survey == nil || m.at.Sub(m.survey.Here.At) > currentStatus || m.survey.Here.Members.Known.Is != states.Yes {
+	if m.view == nil {
 		return false
 	}
-	id, v := aws.ToString(in.InstanceId), *m.survey
+	id := aws.ToString(in.InstanceId)
 	switch own := m.member(id); in.LifecycleState {
 	case astypes.LifecycleStateInService:
-		if own.Unhealthy == nil || v.Here.At.Sub(*own.Unhealthy) < longerThanRestart {
+		if own.Unhealthy == nil || m.view.Here.At.Sub(*own.Unhealthy) < longerThanRestart {
 			return false
 		}
 	case astypes.LifecycleStatePendingWait:
 		if own.Health.Is == states.Yes && own.Role != status.Learner { // its launch is about to succeed
 			return false
 		}
-		// It can have been promoted since, and an abandoned launch gives it no time to leave.
-		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(other status.Member) bool { return other.Instance == id })
-		v.Members = append(v.Members, status.Member{Instance: id, Role: status.Follower})
 	default:
 		return false
 	}
-	staying := m.group.inService(func(i *astypes.Instance) bool { return !slices.Contains(ended, aws.ToString(i.InstanceId)) })
-	return terminate.NewPlan(&v, id, func(other string) bool { return !slices.Contains(staying, other) }).Objection == nil
+	return m.view.Without(ended...).MayLose(id).Objection == nil
 }
 
 // end abandons a launch through its hook, because AWS does not say that a request to terminate the

@@ -12,6 +12,7 @@ import (
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
@@ -22,7 +23,6 @@ import (
 // releasedDesk has three members in a stack that lacks the termination policy, as released ones do.
 func releasedDesk(t *testing.T, set ...string) *desk {
 	d := newDesk(t)
-	d.listsAll.Store(true)
 	d.running(append(set, "Tls=off")...)
 	k, client := d.stack(), cloudformation.NewFromConfig(d.session.aws)
 	change, err := client.CreateChangeSet(t.Context(), &cloudformation.CreateChangeSetInput{
@@ -141,7 +141,6 @@ func TestRollback_TerminatesUnhealthyMemberFirst(t *testing.T) {
 
 func TestRollback_FailsWithBothCausesIfTheClusterStaysUnhealthy(t *testing.T) {
 	d := newDesk(t)
-	d.listsAll.Store(true)
 	d.running("Tls=off")
 	d.failNextVersion()
 	d.session.pause /= 4
@@ -236,11 +235,11 @@ func TestRollback_EndsOnlyWhatTheClusterCanLose(t *testing.T) {
 		{"a launch that succeeds", "hhhr", nil, true, -1},
 		{"no quorum without it", "huu", nil, true, -1},
 		{"no quorum if it has been promoted", "hn", nil, true, -1},
-		{"no status", "hhhn", func(m *moment) { m.survey = nil }, true, -1},
-		{"an old status", "hhu", func(m *moment) { m.at = m.at.Add(time.Minute) }, true, -1},
-		{"a status without a quorum", "hhu", func(m *moment) { m.survey.Here.Members.Known.Is = states.No }, true, -1},
-		{"a restart", "hhu", func(m *moment) { m.survey.Members[2].Unhealthy = &m.survey.Here.At }, true, -1},
-		{"another is leaving", "hhu", func(m *moment) { m.group.Instances[0].LifecycleState = "Terminating:Wait" }, true, -1},
+		{"no status", "hhhn", func(m *moment) { m.view = nil }, true, -1},
+		{"an old status", "hhu", func(m *moment) { m.view.At = m.at.Add(24 * time.Second) }, true, -1},
+		{"a status without a quorum", "hhu", func(m *moment) { m.view.Here.Members.Known.Is = states.No }, true, -1},
+		{"a restart", "hhu", func(m *moment) { m.view.Members[2].Unhealthy = &m.view.Here.At }, true, -1},
+		{"another is leaving", "hhu", func(m *moment) { m.view.Members[0].Phase = status.Terminating }, true, -1},
 		{"the update's refresh would launch the next", "hhhn", func(m *moment) { m.isUpdating = true }, true, -1},
 		{"before the refresh fails", "hn", func(m *moment) { m.at = m.at.Add(50 * time.Minute) }, false, -1},
 		{"the group gets its version last", "hhhg", func(m *moment) {
@@ -272,7 +271,7 @@ func momentOf(instances string) *moment {
 	m := &moment{
 		at: now, group: &group{DesiredCapacity: aws.Int32(3), LaunchTemplate: version("3")},
 		refresh: astypes.InstanceRefresh{InstanceRefreshId: aws.String("back"), Status: astypes.InstanceRefreshStatusInProgress},
-		survey:  &status.Survey{Here: status.Status{At: now, Members: status.Members{Known: status.Fact{Is: states.Yes}}}},
+		view:    &cluster.View{Survey: &status.Survey{At: now, Here: status.Status{At: now, Members: status.Members{Known: status.Fact{Is: states.Yes}}}}},
 	}
 	for n, kind := range instances {
 		id := fmt.Sprint(n)
@@ -284,12 +283,18 @@ func momentOf(instances string) *moment {
 			in.LaunchTemplate = version("3")
 		}
 		m.group.Instances = append(m.group.Instances, in)
-		switch member := (status.Member{Instance: id, Role: status.Follower, Health: status.Fact{Is: states.Yes}}); kind {
+		member := status.Member{Instance: id, Role: status.Follower, Health: status.Fact{Is: states.Yes}, At: &now}
+		if in.LifecycleState != astypes.LifecycleStateInService {
+			member.Phase = status.Launching
+		}
+		switch kind {
+		case 'n', 'g':
+			m.view.NonMembers = append(m.view.NonMembers, status.Instance{ID: id, Phase: status.Launching})
 		case 'u', 'v':
 			member.Health.Is, member.Unhealthy = states.No, aws.Time(now.Add(-time.Minute))
 			fallthrough
 		case 'h', 'r':
-			m.survey.Members = append(m.survey.Members, member)
+			m.view.Members = append(m.view.Members, member)
 		}
 	}
 	return m

@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -35,7 +36,7 @@ type update struct {
 	software   *software // nil: the release stays
 	changes    *changeSet
 
-	seen   *status.Survey // before the update; nil because of unseen
+	seen   *cluster.View // before the update; nil because of unseen
 	unseen error
 	findings
 }
@@ -63,7 +64,7 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	for _, step := range []func(context.Context) error{
 		u.planTemplate, u.planParameters, u.checkJoin, u.checkSize, u.planSoftware,
 		u.observe, u.checkVersion, u.checkSettings, u.checkSpace, u.checkClients, u.checkKey,
-		u.planChanges, u.checkChanges, u.checkHealth,
+		u.planChanges, u.checkChanges, u.checkHealth, u.checkLosses,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -361,7 +362,7 @@ func (u *update) verify(ctx context.Context, k *stack, result string) error {
 	}
 	u.say("The stack is %s. Waiting for the cluster's status.", result)
 	ended := time.Now()
-	switch err := u.awaitSurvey(ctx, k, 300*u.pause, func(v *status.Survey) error { return u.objectionTo(v, ended) }); {
+	switch err := u.awaitSurvey(ctx, k, 300*u.pause, func(v *cluster.View) error { return u.objectionTo(v.Survey, ended) }); {
 	case err != nil && !isObserved(err):
 		return err
 	case err != nil:
@@ -378,7 +379,7 @@ func (u *update) stage(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, step := range []func(context.Context) error{u.checkSizeAgain, u.observe, u.checkHealth} {
+	for _, step := range []func(context.Context) error{u.checkSizeAgain, u.observe, u.checkHealth, u.awaitPermission} {
 		if err := step(ctx); err != nil {
 			return err
 		}

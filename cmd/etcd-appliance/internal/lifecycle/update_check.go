@@ -7,7 +7,11 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"time"
 
+	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
@@ -211,17 +215,87 @@ func (u *update) checkJoin(ctx context.Context) error {
 	return u.object("create a new cluster for a migration: docs/migrate.md", "%s is a cluster of its own, so it cannot join another", u.stack.name)
 }
 
-// checkHealth refuses to replace the instances of a cluster in trouble, unless that is the cure.
-func (u *update) checkHealth(context.Context) error {
-	switch {
-	case !u.replacesInstances() || u.group.isEmpty():
-	case u.seen == nil:
+// checkHealth refuses to replace the instances of a cluster in trouble, unless that is the cure. It
+// waits for a change that goes well, such as the last termination of a rollback.
+func (u *update) checkHealth(ctx context.Context) error {
+	if !u.replacesInstances() || u.group.isEmpty() {
+		return nil
+	}
+	if u.seen == nil {
 		u.skip("the cluster's health, because %v", u.unseen)
-	case !u.seen.Healthy && !u.makesRoom():
+		return nil
+	}
+	if err := u.observeWhile(ctx, 150*u.pause, func() error {
+		if !u.seen.Healthy && u.seen.IsWorking() && !u.force {
+			return errors.New(u.seen.Change.Progress)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	if !u.seen.Healthy && !u.makesRoom() {
 		return u.object("see etcd-appliance status --stack "+u.stack.name+", and repair the cluster first",
 			"this replaces the instances of a cluster that is not healthy: %s", list(u.seen.Problems))
 	}
 	return nil
+}
+
+// observeWhile renews what was seen for as long as there is a reason to wait, up to a limit.
+func (u *update) observeWhile(ctx context.Context, limit time.Duration, reason func() error) error {
+	if reason() == nil {
+		return nil
+	}
+	err := u.awaitSurvey(ctx, u.stack, limit, func(v *cluster.View) error {
+		u.seen = v
+		return reason()
+	})
+	if isObserved(err) {
+		return nil
+	}
+	return err
+}
+
+// loss returns why the refresh must not terminate one of the instances. Old evidence is named last.
+func (u *update) loss() (outdated error) {
+	if u.seen == nil || !u.replacesInstances() {
+		return nil
+	}
+	for _, id := range u.group.instancesIn(string(astypes.LifecycleStateInService)) {
+		err := u.seen.AfterLaunch().MayLose(id).Objection
+		if err != nil && !errors.Is(err, cluster.ErrOutdated) {
+			return err
+		}
+		outdated = cmp.Or(outdated, err)
+	}
+	return outdated
+}
+
+// checkLosses is for the plan, which needs no permission yet.
+func (u *update) checkLosses(context.Context) error {
+	if err := u.loss(); err != nil && !errors.Is(err, cluster.ErrOutdated) {
+		return u.objectToLoss(err)
+	}
+	return nil
+}
+
+// awaitPermission waits for the next heartbeat if the last one is too old to start the refresh.
+func (u *update) awaitPermission(ctx context.Context) error {
+	if err := u.observeWhile(ctx, 20*u.pause, func() error {
+		if err := u.loss(); errors.Is(err, cluster.ErrOutdated) && !u.force {
+			return errors.New("its next status")
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	if err := u.loss(); err != nil {
+		return u.objectToLoss(err)
+	}
+	return nil
+}
+
+func (u *update) objectToLoss(err error) error {
+	return u.object("see etcd-appliance status --stack "+u.stack.name, "this replaces the instances, but %v", err)
 }
 
 // makesRoom reports whether the update gives more space to a cluster that has a quorum and needs it.

@@ -13,6 +13,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 func (d *desk) tag(key, value string) {
@@ -31,6 +32,16 @@ func (d *desk) scale(n int32) {
 }
 
 func set(assignments ...string) Request { return Request{Set: assignments} }
+
+func TestUpdate_KeepsAnInstanceWithKeptDataAlsoToMakeRoom(t *testing.T) {
+	d := newDesk(t)
+	d.running()
+	d.full.Store(true)
+	id := d.group().instancesIn("InService")[0]
+	d.reports.Store(id, []states.Report{{Code: states.DataKept, Text: "kept"}})
+	d.awaitStatus(false)
+	d.expect(d.typed("--volume-size=100 --etcd-arg=--quota-backend-bytes=8589934592"), "!"+id+" may have the only copy")
+}
 
 func TestUpdate_ReplacesInstancesOnlyIfItSaysSo(t *testing.T) {
 	d := newDesk(t)

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
@@ -23,6 +25,10 @@ type Surveyor func(context.Context) (*status.Survey, error)
 
 // OfDaemon asks the daemon of this instance, and through it the others. The caller calls end.
 func OfDaemon(ctx context.Context, c *config.Config) (survey Surveyor, end func(), err error) {
+	return ofDaemon(ctx, c, false)
+}
+
+func ofDaemon(ctx context.Context, c *config.Config, checksAll bool) (survey Surveyor, end func(), err error) {
 	address, err := operator.StatusAddress(c)
 	if err != nil {
 		return nil, nil, err
@@ -34,7 +40,7 @@ func OfDaemon(ctx context.Context, c *config.Config) (survey Surveyor, end func(
 	etcd, end := connect.Etcd(tlsfiles.Fixed(tls))
 	s := &status.Surveyor{
 		Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, // without a proxy
-		Etcd:   etcd, Limit: 2 * time.Second,
+		Etcd:   etcd, Limit: 2 * time.Second, ChecksAll: checksAll,
 	}
 	return func(ctx context.Context) (*status.Survey, error) {
 		v, err := s.Survey(ctx, address)
@@ -46,28 +52,34 @@ func OfDaemon(ctx context.Context, c *config.Config) (survey Surveyor, end func(
 	}, end, nil
 }
 
-// InCloudWatch reads what the daemons of a stack have sent.
+// InCloudWatch reads what the daemons of a stack have sent, and what AWS shows.
 func InCloudWatch(stack *operator.Stack, c *config.Config) Surveyor {
 	return func(ctx context.Context) (*status.Survey, error) {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
-		group, err := OpenLog(ctx, c)
-		if err != nil {
-			return nil, ExplainLog(stack, err)
+		if c.LogGroup == "" {
+			return nil, ExplainLog(stack, ErrNoLogGroup)
 		}
-		sent, err := group.Statuses(ctx)
+		source, err := Source(ctx, c)
 		if err != nil {
-			return nil, ExplainLog(stack, err)
-		}
-		if err := stack.Refresh(ctx); err != nil {
 			return nil, err
 		}
-		v := status.Remote(sent, stack.Runs, time.Now())
+		source.Group = stack.Group
+		v, err := source.View(ctx)
+		if err != nil {
+			return nil, ExplainLog(stack, err)
+		}
 		if stack.IsDeleted {
 			v.Verdict = status.Verdict{Grade: status.Bad, Title: "Deleted", Cause: "To bring it back, run etcd-appliance create " + cli.Quote(stack.Name)}
 		}
-		return v, nil
+		return v.Survey, nil
 	}
+}
+
+// Source returns the way to the cluster with these settings, through AWS only.
+func Source(ctx context.Context, c *config.Config) (*cluster.Source, error) {
+	settings, err := awsclient.Settings(ctx)
+	return &cluster.Source{AWS: settings, Group: c.Group, LogGroup: c.LogGroup}, err
 }
 
 // ErrNoLogGroup means that a cluster has no --log-group.
@@ -100,7 +112,7 @@ func Survey(t *operator.Target) relay.Query[*status.Survey] {
 		if err != nil {
 			return nil, err
 		}
-		survey, end, err := OfDaemon(ctx, &c)
+		survey, end, err := ofDaemon(ctx, &c, true)
 		if err != nil {
 			return nil, err
 		}
@@ -125,12 +137,12 @@ type Position struct {
 // Now is the query for the current position.
 func Now(t *operator.Target) relay.Query[Position] {
 	return relay.Query[Position]{Name: "position", Run: func(ctx context.Context) (Position, error) {
-		cluster, err := (&operator.EtcdFlags{NoLocal: true}).Open(ctx, t)
+		etcd, err := (&operator.EtcdFlags{NoLocal: true}).Open(ctx, t)
 		if err != nil {
 			return Position{}, err
 		}
-		defer cluster.Close()
-		state, err := cluster.State(ctx)
+		defer etcd.Close()
+		state, err := etcd.State(ctx)
 		return Position{state.Cluster, state.Revision}, err
 	}}
 }

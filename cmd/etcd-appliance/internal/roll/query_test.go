@@ -16,7 +16,7 @@ import (
 )
 
 // fromLaptop returns the options of a roll that sees the cluster only through instances with these options.
-func (c *cluster) fromLaptop(there Options) Options {
+func (c *group) fromLaptop(there Options) Options {
 	o := c.options(true)
 	o.Look, o.Locks, o.Observer = nil, nil, &relay.Observer{Instance: "i-2"}
 	o.Observer.Instances = func(context.Context) (ids []string, _ error) {
@@ -45,11 +45,11 @@ func TestReplace_OutlivesTheInstanceThatObserves(t *testing.T) {
 }
 
 func TestLook_KeepsEveryObstacleThroughAnInstance(t *testing.T) {
-	for want, spoil := range map[string]func(*cluster, *Options){
-		"refused":   func(c *cluster, _ *Options) { c.Instances[2].Etcd.Err = errors.New("refused") },
-		"throttled": func(c *cluster, _ *Options) { c.Errors = []error{errors.New("throttled")} },
-		"i-owner":   func(c *cluster, _ *Options) { c.lock.Owner = "i-owner" },
-		"timeout": func(_ *cluster, o *Options) {
+	for want, spoil := range map[string]func(*group, *Options){
+		"refused":   func(c *group, _ *Options) { c.Instances[2].Etcd.Err = errors.New("refused") },
+		"throttled": func(c *group, _ *Options) { c.Errors = []error{errors.New("throttled")} },
+		"i-owner":   func(c *group, _ *Options) { c.lock.Owner = "i-owner" },
+		"timeout": func(_ *group, o *Options) {
 			o.Locks = func(context.Context, []string) (lock, halt states.UpgradeLock, err error) {
 				return lock, halt, errors.New("timeout")
 			}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
@@ -109,8 +110,8 @@ func TakeBack(ctx context.Context, o Options) (running states.MinorVersion, err 
 	return running, r.TakeBack(ctx, running.String(), map[string]string{effects.VersionTag: running.String()}, observe)
 }
 
-// CheckInstalled returns an error if an instance lacks the server for an upgrade in place. Its daemon
-// would ignore the tag.
+// CheckInstalled returns an error if an instance cannot upgrade in place: it lacks the server, or has
+// a flag that the server rejects. Its daemon would report that only minutes after the tag is set.
 func CheckInstalled(ctx context.Context, o *Options) error {
 	daemons := o.Daemons(ctx)
 	if len(daemons) == 0 {
@@ -121,6 +122,23 @@ func CheckInstalled(ctx context.Context, o *Options) error {
 		if !slices.ContainsFunc(installed, func(version string) bool { return minorOf(version) == o.To }) {
 			return cli.WithHint(fmt.Errorf("%s has etcd %s, and not %s", daemons[i].Instance, strings.Join(installed, ", "), o.To),
 				"change --to, or first install a release that has it: docs/upgrading.md")
+		}
+		if err := checkFlags(&daemons[i], o.To); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkFlags(daemon *status.Status, to states.MinorVersion) error {
+	running := minorOf(daemon.Etcd.Running)
+	if !running.Known() {
+		return nil
+	}
+	for _, step := range states.UpgradeSteps(running, to) {
+		if i := slices.IndexFunc(daemon.Etcd.Flags, step.Drops); i >= 0 {
+			return cli.WithHint(fmt.Errorf("%s runs etcd with --%s, which etcd %s does not have", daemon.Instance, daemon.Etcd.Flags[i], step.To),
+				"first remove it from --etcd-arg")
 		}
 	}
 	return nil
@@ -219,7 +237,11 @@ func (r *roller) step(ctx context.Context) (rollout.Progress, error) {
 	case r.current != "" && !r.replaced(now):
 		r.show(now, fmt.Sprintf("waiting for the replacement of %s to run etcd %s", r.current, r.To))
 	default:
-		return p, r.replace(ctx, now, next(now, left))
+		old := next(now, left)
+		if err := r.mayLose(ctx, now, old); err != nil {
+			return p, err
+		}
+		return p, r.replace(ctx, now, old)
 	}
 	return p, nil
 }
@@ -228,6 +250,25 @@ func (r *roller) step(ctx context.Context) (rollout.Progress, error) {
 func (r *roller) replaced(now *Look) bool {
 	i, _ := now.Instance(r.current)
 	return i.Lifecycle == "" && len(now.running(r.To)) > r.done
+}
+
+// mayLose returns why the next instance must stay, or another that the roll would terminate later.
+func (r *roller) mayLose(ctx context.Context, now *Look, next clusterview.Instance) error {
+	var daemons []status.Status
+	if r.Daemons != nil {
+		daemons = r.Daemons(ctx)
+	}
+	v := cluster.OfServers(now.View, now.Lock.Owner, daemons)
+	for _, in := range now.notRunning(r.To) {
+		loss := v.MayLose(in.ID)
+		if loss.Objection != nil {
+			return loss.Objection
+		}
+		if in.ID == next.ID && len(loss.Unchecked) > 0 {
+			r.say("Unchecked for " + in.ID + ": " + strings.Join(loss.Unchecked, "; ") + ".")
+		}
+	}
+	return nil
 }
 
 // replace terminates one instance.

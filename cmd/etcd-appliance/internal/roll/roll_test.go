@@ -9,14 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 var v36, v37 = states.MinorVersion{Major: 3, Minor: 6}, states.MinorVersion{Major: 3, Minor: 7}
 
-// cluster is a fake group. Its first instance is the leader.
-type cluster struct {
+// group is a fake group. Its first instance is the leader.
+type group struct {
 	clusterview.View
 	lock, halt states.UpgradeLock
 	terminated []string
@@ -26,8 +27,8 @@ type cluster struct {
 	before     map[int]func() // called before the look of that number
 }
 
-func newCluster(versions ...string) *cluster {
-	c := &cluster{before: map[int]func(){}}
+func newCluster(versions ...string) *group {
+	c := &group{before: map[int]func(){}}
 	for _, v := range versions {
 		c.launch(v)
 	}
@@ -35,7 +36,7 @@ func newCluster(versions ...string) *cluster {
 	return c
 }
 
-func (c *cluster) launch(version string) {
+func (c *group) launch(version string) {
 	c.launched++
 	n := c.launched
 	c.Instances = append(c.Instances, clusterview.Instance{
@@ -45,7 +46,7 @@ func (c *cluster) launch(version string) {
 }
 
 // look derives members, leader, DNS and claim from the instances.
-func (c *cluster) look(context.Context) *clusterview.View {
+func (c *group) look(context.Context) *clusterview.View {
 	c.looks++
 	if f := c.before[c.looks]; f != nil {
 		f()
@@ -70,11 +71,11 @@ func (c *cluster) look(context.Context) *clusterview.View {
 }
 
 // drop removes an instance from the group.
-func (c *cluster) drop(id string) {
+func (c *group) drop(id string) {
 	c.Instances = slices.DeleteFunc(c.Instances, func(i clusterview.Instance) bool { return i.ID == id })
 }
 
-func (c *cluster) options(replace bool) Options {
+func (c *group) options(replace bool) Options {
 	return Options{
 		To: v37, Replace: replace, StepTimeout: time.Minute, Look: c.look,
 		Locks: func(context.Context, []string) (lock, halt states.UpgradeLock, err error) { return c.lock, c.halt, nil },
@@ -169,14 +170,14 @@ func TestReplace_WaitsForTheUpgradeLock(t *testing.T) {
 func TestRun_StopsAtAnomaly(t *testing.T) {
 	for name, x := range map[string]struct {
 		versions []string
-		anomaly  func(*cluster)
+		anomaly  func(*group)
 		replace  bool
 		want     string
 	}{
-		"halt":           {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *cluster) { c.halt = states.UpgradeLock{Owner: "i-2", To: v37, Why: "panic"} }, true, "failed on i-2 and is halted: panic"},
-		"second cluster": {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *cluster) { c.Instances[0].Etcd.ClusterID = 0xd }, true, "found a second cluster: d in addition to c"},
-		"resized":        {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *cluster) { c.Desired = 5 }, true, "changed from 3 to 5"},
-		"vanished":       {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *cluster) { c.drop("i-3") }, true, "i-3 left the group, but the roll did not terminate it"},
+		"halt":           {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *group) { c.halt = states.UpgradeLock{Owner: "i-2", To: v37, Why: "panic"} }, true, "failed on i-2 and is halted: panic"},
+		"second cluster": {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *group) { c.Instances[0].Etcd.ClusterID = 0xd }, true, "found a second cluster: d in addition to c"},
+		"resized":        {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *group) { c.Desired = 5 }, true, "changed from 3 to 5"},
+		"vanished":       {[]string{"3.6.1", "3.6.1", "3.6.1"}, func(c *group) { c.drop("i-3") }, true, "i-3 left the group, but the roll did not terminate it"},
 		"too small":      {[]string{"3.6.1", "3.6.1"}, nil, true, "resize it to 3"},
 		"two minors":     {[]string{"3.5.1", "3.5.1", "3.5.1"}, nil, true, "use --to 3.6 first"},
 		"downgrade":      {[]string{"3.8.1", "3.8.1", "3.8.1"}, nil, true, "cannot downgrade"},
@@ -265,6 +266,33 @@ func TestTable_ShowsInstancesAndProgress(t *testing.T) {
 	} {
 		if got := p.table(v37); !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
+		}
+	}
+}
+
+func TestReplace_KeepsAllWhileOneHasKeptData(t *testing.T) {
+	c := newCluster("3.6.1", "3.6.1", "3.6.1")
+	o := c.options(true)
+	o.Daemons = func(context.Context) []status.Status {
+		return []status.Status{{Instance: "i-3", Reports: []states.Report{{Code: states.DataKept}}}}
+	}
+	if err := Run(t.Context(), o); !strings.Contains(fmt.Sprint(err), "i-3 may have the only copy") || len(c.terminated) > 0 {
+		t.Errorf("terminated %v: %v", c.terminated, err)
+	}
+}
+
+func TestCheckInstalled_NamesADroppedFlag(t *testing.T) {
+	for _, c := range []struct{ runs, flag, want string }{
+		{"3.5.21", "enable-v2", "--enable-v2, which etcd 3.6"},
+		{"3.6.1", "experimental-warning-apply-duration", "which etcd 3.7"},
+		{"3.5.21", "experimental-warning-apply-duration", "which etcd 3.7"},
+		{"3.6.1", "snapshot-count", "<nil>"},
+	} {
+		o := Options{To: v37, Daemons: func(context.Context) []status.Status {
+			return []status.Status{{Instance: "i-1", Etcd: status.Etcd{Running: c.runs, Installed: []string{"3.7.0"}, Flags: []string{c.flag}}}}
+		}}
+		if err := CheckInstalled(t.Context(), &o); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

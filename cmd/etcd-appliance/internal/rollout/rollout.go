@@ -40,6 +40,9 @@ type Look func(context.Context) (Progress, error)
 // looksPerReport limits the requests to the daemons, which can time out behind a security group.
 const looksPerReport = 10
 
+// looksPerStall is more than a member takes to restart, or the daemons to read an announced tag.
+const looksPerStall = 60
+
 // Run sets tags, if there are any, and returns when the change is done.
 func (r *Rollout) Run(ctx context.Context, tags map[string]string, look Look) error {
 	if len(tags) > 0 {
@@ -47,8 +50,9 @@ func (r *Rollout) Run(ctx context.Context, tags map[string]string, look Look) er
 			return err
 		}
 	}
-	since, mark := time.Now(), ""
+	since, mark, stalled := time.Now(), "", 0
 	for n := 1; ; n++ {
+		stalled++
 		p, err := look(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -56,7 +60,7 @@ func (r *Rollout) Run(ctx context.Context, tags map[string]string, look Look) er
 		case err != nil || p.Done:
 			return err
 		case p.Mark != mark:
-			since, mark = time.Now(), p.Mark
+			since, mark, stalled = time.Now(), p.Mark, 0
 		case time.Since(since) > r.Timeout && p.Waiting != nil:
 			return fmt.Errorf("no progress for %s: %w", r.Timeout, p.Waiting)
 		case time.Since(since) > r.Timeout:
@@ -64,7 +68,7 @@ func (r *Rollout) Run(ctx context.Context, tags map[string]string, look Look) er
 		}
 		operator.WaitsFor(ctx, waitOf(p))
 		if n%looksPerReport == 0 {
-			r.sayReports(ctx)
+			r.sayReports(ctx, stalled >= looksPerStall)
 		}
 		if err := Sleep(ctx, r.Pause); err != nil {
 			return err
@@ -79,21 +83,29 @@ func waitOf(p Progress) string {
 	return "the next member to restart"
 }
 
-// sayReports prints each report of a daemon once. One of them names what blocks the change.
-func (r *Rollout) sayReports(ctx context.Context) {
+// sayReports prints each report of a daemon once. A daemon reports a blocked change only after all
+// must have read the tags, so without progress it also prints why each waits.
+func (r *Rollout) sayReports(ctx context.Context, isStalled bool) {
 	if r.Daemons == nil {
 		return
 	}
 	if r.reported == nil {
 		r.reported = map[string]bool{}
 	}
+	once := func(key, line string) {
+		if !r.reported[key] {
+			r.reported[key] = true
+			r.Say(line)
+		}
+	}
 	all := r.Daemons(ctx)
 	for i := range all {
-		for _, report := range all[i].Reports {
-			if key := all[i].Instance + string(report.Code); !r.reported[key] {
-				r.reported[key] = true
-				r.Say(fmt.Sprintf("%s reports %s: %s", all[i].Instance, report.Code, report.Text))
-			}
+		s := &all[i]
+		for _, report := range s.Reports {
+			once(s.Instance+string(report.Code), fmt.Sprintf("%s reports %s: %s", s.Instance, report.Code, report.Text))
+		}
+		if isStalled && s.Etcd.Changing {
+			once(s.Instance+s.Why, s.Instance+": "+s.Why)
 		}
 	}
 }

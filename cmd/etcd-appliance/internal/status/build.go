@@ -22,6 +22,8 @@ func (b *Board) Status(s *Snapshot) Status {
 	}
 	status.Reports, status.Remedies = splitRemedies(s.Decision.Reports)
 	status.Restored, status.Rejected = f.Archive.Restored, s.rejected()
+	status.Terminating, status.RecoversAt = f.Ending.Terminating == states.Yes, known(s.Decision.RecoversAt)
+	status.Etcd.Flags, status.Group.Regions = b.Rules.EtcdFlags, b.Regions
 	if f.Self.Address != "" {
 		status.PeerURL = etcdutl.Databases{PeerPort: b.Rules.PeerPort, PeerTLS: b.Rules.PeerTLS}.PeerURL(f.Self.Address)
 	}
@@ -193,9 +195,22 @@ func (s *Snapshot) group() Group {
 	out := Group{Known: Fact{g.Known}, At: known(g.At), Desired: g.Desired, Silent: g.Silent, Instances: []Instance{}}
 	for i := range g.Instances {
 		in := &g.Instances[i]
-		out.Instances = append(out.Instances, Instance{ID: in.ID, Address: in.Address, Zone: in.AvailabilityZone, State: EC2State{in.State}, InGroup: in.InGroup})
+		out.Instances = append(out.Instances, Instance{
+			ID: in.ID, Address: in.Address, Zone: in.AvailabilityZone, State: EC2State{in.State}, InGroup: in.InGroup,
+			Phase: phaseOf(in), Launched: known(in.Launched),
+		})
 	}
 	return out
+}
+
+func phaseOf(in *states.Instance) Phase {
+	switch {
+	case in.Leaving:
+		return Terminating
+	case in.Pending:
+		return Launching
+	}
+	return ""
 }
 
 func (b *Board) dns(s *Snapshot) DNS {

@@ -27,16 +27,17 @@ func (s *Snapshot) clients() *Clients {
 	return c
 }
 
+func (s *Status) clients() Clients {
+	if s.Clients == nil { // the daemon of an earlier release
+		return Clients{Served: s.Members.Known, Unserved: s.Members.Lost}
+	}
+	return *s.Clients
+}
+
 // clients combines what this instance knows with proof from elsewhere that a member serves.
 func (v *Survey) clients() Clients {
-	of := func(s *Status) Clients {
-		if s.Clients == nil { // the daemon of an earlier release
-			return Clients{Served: s.Members.Known, Unserved: s.Members.Lost}
-		}
-		return *s.Clients
-	}
-	c := of(&v.Here)
-	serves := func(s *Status) bool { return s != &v.Here && s.Ready && of(s).Served.Is == states.Yes }
+	c := v.Here.clients()
+	serves := func(s *Status) bool { return s != &v.Here && s.provesServiceSince(c.Unserved) }
 	if slices.ContainsFunc(v.Statuses(), serves) || slices.ContainsFunc(v.Members, func(m Member) bool { return m.read }) {
 		c.Served.Is, c.Unserved = states.Yes, nil
 	}

@@ -88,10 +88,24 @@ func (m *Member) condition(now time.Time) (string, Grade) {
 func (v *Survey) rows(now time.Time) []row {
 	rows := []row{}
 	for i := range v.Members {
-		rows = append(rows, v.Members[i].row(now))
+		m := &v.Members[i]
+		r := m.row(now)
+		if step := v.step(m.Instance); step != "" && !m.Ended && m.Alarm == "" && v.clients().Unserved == nil && m.Unhealthy == nil {
+			r.Health, r.Grade = step, Busy
+		}
+		rows = append(rows, r)
+	}
+	for _, in := range v.NonMembers {
+		r := row{Name: in.ID, Here: in.ID == v.Here.Instance, Zone: cmp.Or(in.Zone, "-"), Role: "none", Etcd: "-", Lag: "-", Address: in.Address}
+		if r.Health, r.Grade = v.step(in.ID), Busy; v.migrating() > 0 {
+			r.Health = cmp.Or(r.Health, "waiting")
+		} else if r.Health == "" {
+			r.Health, r.Grade = "NO MEMBER", Bad
+		}
+		rows = append(rows, r)
 	}
 	for _, s := range v.Statuses() {
-		if !slices.ContainsFunc(rows, func(r row) bool { return r.Name == s.Instance }) {
+		if !v.hasLeft(s.Instance) && !slices.ContainsFunc(rows, func(r row) bool { return r.Name == s.Instance }) {
 			rows = append(rows, unlisted(s, s == &v.Here))
 		}
 	}
@@ -165,7 +179,7 @@ func (v *Survey) sections(now time.Time) []viewSection {
 		{"Archive", v.archived(now)},
 		{"Data on this instance", h.space(now)},
 		{"Cluster", []viewFact{
-			{Name: "group", Text: v.groupLine(now)}, {Name: "etcd", Text: etcdLine(&h.Etcd)}, {Name: "upgrade lock", Text: lockLine(&h.Upgrade, now)}, {Name: "ID", Text: h.Members.ID},
+			{Name: "group", Text: v.groupLine(now)}, {Name: "etcd", Text: etcdLine(&h.Etcd)}, {Name: "upgrade lock", Text: lockLine(v.Upgrade(), now)}, {Name: "ID", Text: h.Members.ID},
 		}},
 	}
 	if len(h.Certificates) > 0 {

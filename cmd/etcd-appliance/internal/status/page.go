@@ -75,7 +75,7 @@ func (b *Board) view(ctx context.Context, s *Snapshot, host string) view {
 	here, now := b.Status(s), b.Now()
 	seen := b.survey.latest(ctx, b, here)
 	v := view{
-		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: seen.adviceFor(seen.Verdict.Report), Problems: seen.others(), Docs: docs.Reports,
+		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: seen.adviceFor(seen.Verdict.Report, seen.Verdict.Remedy), Problems: seen.others(), Docs: docs.Reports,
 		Members: seen.rows(now), Sections: seen.sections(now), State: here.State, Edges: []string{}, Decisions: []viewDecision{},
 	}
 	v.Events = b.events(seen, now)
@@ -104,12 +104,12 @@ func (v *Survey) others() []viewProblem {
 	for i := range v.found {
 		p := &v.found[i]
 		same := v.Verdict.Grade == Bad && p.Code != "" && p.Code == v.Verdict.Report // other instances say it from their point of view
-		if p.listed || same || p.Report == v.Verdict.names || slices.ContainsFunc(v.found[:i], func(q problem) bool { return q.Report == p.Report }) {
+		if p.listed || p.isExpected || same || p.Report == v.Verdict.names || slices.ContainsFunc(v.found[:i], func(q problem) bool { return q.Report == p.Report }) {
 			continue
 		}
 		one := viewProblem{Text: p.String()}
 		if p.Code != v.Verdict.Report { // else it is shown already
-			one.Advice = v.adviceFor(p.Code)
+			one.Advice = v.adviceFor(p.Code, v.remedyOf(p.Report))
 		}
 		list = append(list, one)
 	}

@@ -11,32 +11,33 @@ import (
 // silence is the age above which a status proves nothing: two heartbeats are missing.
 const silence = 5 * HeartbeatEvery / 2
 
-// Remote returns the survey of the statuses that daemons have sent. There must be one. runs reports
-// whether an instance still runs: the last words of a terminated one are usually "healthy".
-func Remote(sent []Status, runs func(instance string) bool, now time.Time) *Survey {
+// Remote returns the survey of the statuses that daemons have sent. There must be one. Only those of
+// running instances count: the last words of a terminated one are usually "healthy".
+func Remote(sent []Status, cloud *Cloud, now time.Time) *Survey {
 	sent = slices.SortedStableFunc(slices.Values(sent), func(a, b Status) int { return b.At.Compare(a.At) })
+	v := &Survey{Others: []Agent{}, Remote: true, At: now.UTC(), cloud: cloud, lastArchive: furthestArchived(sent)}
 	var current []*Status
-	for i := range sent {
-		s := &sent[i]
-		known := slices.ContainsFunc(current, func(o *Status) bool { return o.Instance == s.Instance })
-		if !known && runs(s.Instance) && now.Sub(s.At) < silence {
-			current = append(current, s)
+	for _, id := range cloud.running() {
+		if i := slices.IndexFunc(sent, func(s Status) bool { return s.Instance == id }); i >= 0 && now.Sub(sent[i].At) < silence {
+			current = append(current, &sent[i])
+		} else {
+			v.unheard = append(v.unheard, id)
 		}
 	}
 	if len(current) == 0 {
-		return outdated(sent, runs, now)
+		v.judgeOutdated(&sent[0])
+		return v
 	}
+	slices.SortStableFunc(current, func(a, b *Status) int { return b.At.Compare(a.At) })
+	current = withoutOvertaken(current)
 	here := slices.MaxFunc(current, func(a, b *Status) int { return cmp.Compare(a.knowledge(), b.knowledge()) })
-	v := &Survey{Here: *here, Others: []Agent{}, Problems: []string{}, Remote: true, lastArchive: furthestArchived(sent)}
+	v.Here = *here
 	for _, s := range current {
 		if s != here {
 			v.Others = append(v.Others, Agent{Instance: s.Instance, Address: s.Address, Status: s})
 		}
 	}
 	v.merge()
-	v.silent = v.silentMembers(func(instance string) bool {
-		return runs(instance) && !slices.ContainsFunc(current, func(s *Status) bool { return s.Instance == instance })
-	})
 	v.judge()
 	return v
 }
@@ -46,9 +47,9 @@ func (s *Status) knowledge() int {
 	return countTrue(s.Ready && s.Member.Role == Leader, s.Ready, s.Member.Data.Is == states.DiskMember, len(s.Members.List) > 0)
 }
 
-func (v *Survey) silentMembers(isSilent func(instance string) bool) (instances []string) {
+func (v *Survey) silentMembers() (instances []string) {
 	for i := range v.Members {
-		if id := v.Members[i].Instance; isSilent(id) {
+		if id := v.Members[i].Instance; slices.Contains(v.unheard, id) {
 			instances = append(instances, id)
 		}
 	}
@@ -65,10 +66,9 @@ func furthestArchived(newestFirst []Status) *Archive {
 	return nil
 }
 
-// outdated returns the survey of a cluster of which only an old status is known.
-func outdated(sent []Status, runs func(instance string) bool, now time.Time) *Survey {
-	last := &sent[0]
-	v := &Survey{Here: *last, Others: []Agent{}, Remote: true, lastArchive: furthestArchived(sent)}
+// judgeOutdated judges a cluster of which only an old status is known.
+func (v *Survey) judgeOutdated(last *Status) {
+	v.Here = *last
 	v.merge()
 	for i := range v.Members {
 		v.Members[i].Health.Is = states.Unknown
@@ -77,11 +77,10 @@ func outdated(sent []Status, runs func(instance string) bool, now time.Time) *Su
 		Grade: Bad, Title: "No current status",
 		Cause: "The instances are gone, their daemons are down, or they cannot reach CloudWatch. etcd-appliance events shows what happened last.",
 	}
-	v.Problems = []string{"no running instance sends its status; the one below is " + ago(now, last.At) + " old"}
-	for _, instance := range v.silentMembers(runs) {
+	v.Problems = []string{"no running instance sends its status; the one below is " + ago(v.At, last.At) + " old"}
+	for _, instance := range v.silentMembers() {
 		report := states.Silence(instance)
 		v.Problems = append(v.Problems, report.String())
 		v.Verdict.Report, v.Verdict.Remedy = report.Code, v.remedyOf(report)
 	}
-	return v
 }

@@ -25,14 +25,19 @@ func (v *Survey) Screen(now time.Time) string {
 	h := &v.Here
 	line := func(format string, args ...any) { b.WriteString(events.Printable(fmt.Sprintf(format, args...)) + "\n") }
 	line("%s. %s", v.Verdict.Title, v.Verdict.Cause)
-	for _, p := range v.Problems {
-		line("  ! %s", p)
+	if !v.IsWorking() {
+		for _, p := range v.Problems {
+			line("  ! %s", p)
+		}
 	}
 	if remedy := v.Verdict.Remedy; remedy != nil {
 		line("%s", remedy.Text)
 	}
 	if code := v.Verdict.Report; code != "" {
 		line("What to do: %s#%s", docs.Reports, code)
+	}
+	if c := v.Change; c != nil && c.Kind != Restore && !v.IsWorking() {
+		line("In progress: %s. %s", c.title(), c.Progress)
 	}
 	for _, notice := range v.Notices {
 		line("Note: %s", notice)
@@ -56,7 +61,7 @@ func (v *Survey) Screen(now time.Time) string {
 			title = ""
 		}
 	}
-	line("lock   %s", lockLine(&h.Upgrade, now))
+	line("lock   %s", lockLine(v.Upgrade(), now))
 	line("DNS    %s", dnsLine(v.dns()))
 	if a := v.archiveLine(now); a != "" {
 		line("S3     %s", a)
@@ -93,8 +98,8 @@ func (v *Survey) table(b *strings.Builder, now time.Time) {
 	var rows strings.Builder
 	w := tabwriter.NewWriter(&rows, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "  instance\tzone\trole\thealth\tetcd\tlag\taddress\t")
-	for i := range v.Members {
-		r, mark := v.Members[i].row(now), " "
+	for _, r := range v.rows(now) {
+		mark := " "
 		if r.Here {
 			mark = "*"
 		}

@@ -67,7 +67,7 @@ func (s *screen) survey(ctx context.Context, n *world.Node) *Survey {
 	v := &Survey{Here: b.Status(&Snapshot{Facts: *s.facts, Decision: *s.decision, Started: s.facts.Now.Add(-s.looked), Ended: s.facts.Now})}
 	v.Here.DNS.Drift = Fact{} // it needs the daemon's settings, and would hide a calm verdict
 	v.merge()
-	(&Surveyor{Etcd: &oneAtATime{etcd: n.Etcd.Etcd()}, Limit: time.Minute}).askServers(ctx, v.Members)
+	(&Surveyor{Etcd: &oneAtATime{etcd: n.Etcd.Etcd()}, Limit: time.Minute}).askServers(ctx, v.Members, v.At)
 	v.judge()
 	return v
 }
@@ -79,6 +79,9 @@ func contradicts(v *Survey, w *world.World) bool {
 	}
 	return w.Served() != nil && (v.Verdict.Grade == Good || v.Verdict.Grade == Busy)
 }
+
+// advised is among the titles if a verdict has told the operator to act.
+const advised = "advised"
 
 // watchVerdicts runs a plan, and returns the titles that status has shown, and the alarms that have fired.
 func watchVerdicts(t *testing.T, p plan.Plan) (titles, fired map[string]bool) {
@@ -99,6 +102,9 @@ func watchVerdicts(t *testing.T, p plan.Plan) (titles, fired map[string]bool) {
 			s.looked += lookEvery
 			v := s.survey(t.Context(), n)
 			titles[v.Verdict.Title] = true
+			if v.Verdict.Remedy != nil || strings.Contains(v.Verdict.Cause, "terminate it") {
+				titles[advised] = true
+			}
 			if s.wrong += lookEvery; !contradicts(v, n.World) {
 				s.wrong = 0
 			}
@@ -122,7 +128,7 @@ func watchVerdicts(t *testing.T, p plan.Plan) (titles, fired map[string]bool) {
 }
 
 func TestSimulated_VerdictsOfScenarios(t *testing.T) {
-	shows := map[string]string{"partition": "Cluster unreachable", "recover": "Quorum lost"}
+	shows := map[string]string{"partition": "Cluster unreachable", "recover": "Quorum lost", "refresh": "Adding a member"}
 	fires := map[string]string{"archive_stalls": "archive-stale", "launches_fail": "standing-report", "recover": "no-quorum"}
 	all, err := scenario.All()
 	if err != nil {
@@ -141,8 +147,8 @@ func TestSimulated_VerdictsOfScenarios(t *testing.T) {
 			if want := fires[s.Name]; want != "" && !fired[want] {
 				t.Errorf("%s has not fired, only %v", want, fired)
 			}
-			if slices.Contains(plannedChanges, s.Name) && len(fired) > 0 {
-				t.Errorf("alarms have fired: %v", fired)
+			if slices.Contains(plannedChanges, s.Name) && (len(fired) > 0 || titles[advised]) {
+				t.Errorf("a planned change has fired the alarms %v, or shown advice: %v", fired, titles)
 			}
 		})
 	}

@@ -54,6 +54,8 @@ type Board struct {
 	Rules states.Config
 	// Zone is the name or ID of the configured hosted zone. A follower does not read it, but knows the name of its cluster from this.
 	Zone string
+	// Regions are those of a cluster in several regions.
+	Regions []string
 	// Now is the clock, by default time.Now.
 	Now func() time.Time
 	// Others checks the other members for the page. Port is the port of their daemons, the same as that of this one. If Others is nil, the page shows

@@ -32,6 +32,9 @@ type Status struct {
 	Remedies []Remedy        `json:"remedies,omitempty"` // what to do about them
 	Busy     []string        `json:"busy"`               // commands that are running
 
+	Terminating bool       `json:"terminating,omitempty"` // AWS is terminating this instance
+	RecoversAt  *time.Time `json:"recoversAt,omitempty"`  // when this daemon replaces a cluster without a quorum
+
 	Clients      *Clients      `json:"clients"`
 	Member       Own           `json:"member"`
 	Disk         *Disk         `json:"disk,omitempty"`
@@ -74,6 +77,7 @@ type Etcd struct {
 	Changing  bool     `json:"changing"`          // another version is wanted than runs
 	Cluster   string   `json:"cluster,omitempty"` // cluster version, only while the daemon needs it
 	Installed []string `json:"installed"`
+	Flags     []string `json:"flags,omitempty"` // names of the flags in --etcd-arg
 }
 
 // Role is the role of a member in its cluster.
@@ -117,7 +121,9 @@ type Member struct {
 	Lag       *uint64    `json:"lag,omitempty"`     // entries behind the most recent member
 	Alarm     string     `json:"alarm,omitempty"`
 	Speed     *Speed     `json:"speed,omitempty"`
-	Here      bool       `json:"here,omitempty"` // the member of this instance; only in a survey
+	Here      bool       `json:"here,omitempty"`  // the member of this instance; only in a survey
+	At        *time.Time `json:"at,omitempty"`    // when its health was established; only in a survey
+	Phase     Phase      `json:"phase,omitempty"` // of its instance; only in a survey
 
 	read bool // it has responded to a quorum read of this survey
 }
@@ -144,7 +150,8 @@ type Group struct {
 	Known     Fact       `json:"known"`
 	At        *time.Time `json:"at,omitempty"`
 	Desired   int        `json:"desired"`
-	Silent    []string   `json:"silent,omitempty"` // regions that did not answer the last request; their older data is used
+	Silent    []string   `json:"silent,omitempty"`  // regions that did not answer the last request; their older data is used
+	Regions   []string   `json:"regions,omitempty"` // of a cluster in several regions
 	Instances []Instance `json:"instances"`
 }
 
@@ -155,7 +162,19 @@ type Instance struct {
 	Zone    string   `json:"zone,omitempty"`
 	State   EC2State `json:"state"`
 	InGroup bool     `json:"inGroup"` // false also while it is leaving the group
+
+	Phase    Phase      `json:"phase,omitempty"`
+	Launched *time.Time `json:"launched,omitempty"`
 }
+
+// Phase is what the group does with an instance. It is empty for one that is in service.
+type Phase string
+
+// The phases.
+const (
+	Launching   Phase = "launching"
+	Terminating Phase = "terminating"
+)
 
 // DNS is the hosted zone. Only the leader's daemon compares it with what it should contain.
 type DNS struct {

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,6 +50,8 @@ type problem struct {
 	listed bool // the table of members shows it too
 	// ofMembers says that a roll has it most of the time, and that only the leader's daemon can judge it alone.
 	ofMembers bool
+	// isExpected says that it is a step of the change in progress.
+	isExpected bool
 }
 
 func (p *problem) String() string {
@@ -79,8 +80,8 @@ func (v *Survey) verdict() Verdict {
 		return Verdict{Grade: Busy, Title: beginning(v.Here.State), Cause: sentence(v.Here.Why)}
 	case v.migrating() > 0 && first == nil && c.healthy == c.voters && (c.voters < c.wanted || len(v.found) == 0):
 		return v.migrationVerdict(c)
-	case v.migrating() == 0 && c.voters > 0 && first == nil && c.healthy >= c.voters-1 && v.changing() != "":
-		return Verdict{Grade: Busy, Title: "Upgrading", Cause: c.String() + " " + v.changing()}
+	case v.migrating() == 0 && c.voters > 0 && first == nil && v.goesWell(c):
+		return v.Change.verdict(c)
 	case c.voters > 0 && c.healthy+c.unknown() < c.wanted:
 		degraded := Verdict{Grade: Warn, Title: "Degraded", Cause: c.String()}
 		if first != nil {
@@ -91,10 +92,12 @@ func (v *Survey) verdict() Verdict {
 		return Verdict{Grade: Warn, Title: "An instance cannot join", Cause: c.String() + " A new instance reports: " + first.Text + ".", Report: first.Code, names: *first}
 	case first != nil:
 		return reported(Warn, *first)
-	case len(v.found) > 0:
-		return Verdict{Grade: Warn, Title: "Needs attention", Cause: sentence(v.found[0].Text), names: v.found[0].Report}
+	case v.trouble() != nil:
+		return Verdict{Grade: Warn, Title: "Needs attention", Cause: sentence(v.trouble().Text), names: v.trouble().Report}
 	case c.unknown() > 0:
 		return Verdict{Grade: Warn, Title: "Health unknown", Cause: c.String()}
+	case len(v.found) > 0:
+		return Verdict{Grade: Warn, Title: "Needs attention", Cause: sentence(v.found[0].Text), names: v.found[0].Report}
 	default:
 		return Verdict{Grade: Good, Title: "Healthy", Cause: c.String()}
 	}
@@ -159,19 +162,12 @@ func beginning(s states.State) string {
 	}
 }
 
-// changing says who changes its etcd. It is empty if every instance runs the version that it should.
-func (v *Survey) changing() string {
-	for _, s := range v.Statuses() {
-		if l := s.Upgrade.Lock; l != nil {
-			return l.Owner + " " + cmp.Or(l.Work, "holds the upgrade lock") + "."
-		}
+// trouble returns the first problem that no change explains, or nil.
+func (v *Survey) trouble() *problem {
+	if i := slices.IndexFunc(v.found, func(p problem) bool { return !p.isExpected }); i >= 0 {
+		return &v.found[i]
 	}
-	for _, s := range v.Statuses() {
-		if s.Etcd.Changing && s.Etcd.Running != "" {
-			return s.Instance + " waits to change from etcd " + s.Etcd.Running + " to " + s.Etcd.Wanted + "."
-		}
-	}
-	return ""
+	return nil
 }
 
 // count has the numbers of voters.

@@ -35,7 +35,8 @@ func (b *Board) Vitals(s *Snapshot) Vitals {
 	alive, _ := s.Alive(now)
 	own := surveyOf(b.Status(s))
 	judgesMembers := s.Decision.To == states.LeadingHousekeeping && now.Sub(s.grown) >= replaceTime
-	problems := slices.DeleteFunc(own.found, func(p problem) bool { return p.ofMembers && !judgesMembers && alive })
+	isWhole := s.healthyVoters() >= f.Group.Desired
+	problems := slices.DeleteFunc(own.found, func(p problem) bool { return alive && (p.ofMembers && !judgesMembers || p.isExpected && isWhole) })
 	restored := slices.ContainsFunc(s.Events, func(e events.Event) bool { return e.Kind == events.Restore && now.Sub(e.Time) < restoreNews })
 	v := Vitals{
 		// The repair of a full database disarms the alarm again and again, for moments.
@@ -78,6 +79,7 @@ func (s *Snapshot) healthyVoters() (n int) {
 type Summary struct {
 	state                            states.State
 	serving, ready, archived, locked bool
+	terminating, unserved, lost      bool
 	reports, members, healthy        int
 	drift                            states.Fact
 }
@@ -86,8 +88,10 @@ type Summary struct {
 func (b *Board) Summary(s *Snapshot) Summary {
 	now, f := b.Now(), &s.Facts
 	ready, _ := s.Ready(now)
+	unserved := !f.Service.Unserved.IsZero()
 	return Summary{
 		s.Decision.To, s.takesWrites(now), ready, !f.Archive.Complete.IsZero(), f.Cluster.Upgrade.Lock.Owner != "",
+		f.Ending.Terminating == states.Yes, unserved, unserved && s.Ended.Sub(f.Service.Unserved) >= electing,
 		len(s.Decision.Reports), len(f.Cluster.Members), s.healthyVoters(), b.dns(s).Drift.Is,
 	}
 }

@@ -37,6 +37,15 @@ func TestVitals_AndSignalOfTheStack(t *testing.T) {
 	}
 }
 
+// running returns a cloud in which only EC2 is known.
+func running(ids string) *Cloud {
+	c := &Cloud{}
+	for id := range strings.FieldsSeq(ids) {
+		c.Group.Instances = append(c.Group.Instances, Instance{ID: id})
+	}
+	return c
+}
+
 func TestRemote_TrustsOnlyCurrentStatusOfRunningInstances(t *testing.T) {
 	b, o := newBoard(), leading()
 	o.DNS = states.DNS{}
@@ -52,7 +61,7 @@ func TestRemote_TrustsOnlyCurrentStatusOfRunningInstances(t *testing.T) {
 		{time.Second, "", "No current status"},
 	} {
 		now := noon.Add(tt.age)
-		v := Remote([]Status{b.Status(b.Latest())}, func(id string) bool { return strings.Contains(tt.runs, id) }, now)
+		v := Remote([]Status{b.Status(b.Latest())}, running(tt.runs), now)
 		if screen := v.Screen(now); !strings.HasPrefix(screen, tt.want) || v.Healthy != (tt.want == "Healthy") || !strings.Contains(screen, " old\n") {
 			t.Errorf("%+v:\n%s", tt, screen)
 		}
@@ -69,7 +78,7 @@ func TestRemote_PrefersMemberAndLastLeadersArchive(t *testing.T) {
 	survivor.Cluster.Known, survivor.Cluster.Local.Leader = states.No, 0
 	newcomer := &states.Observation{Now: noon.Add(time.Second), Self: states.Self{ID: "i-d"}, Disk: states.Disk{State: states.DiskEmpty}}
 	sent := []Status{statusOf(newcomer, &states.Decision{To: states.Joining}), statusOf(survivor, follows), statusOf(leading(), keepsHouse)}
-	v := Remote(sent, func(id string) bool { return id == "i-b" || id == "i-d" }, noon)
+	v := Remote(sent, running("i-b i-d"), noon)
 	if screen := v.Screen(noon); v.Here.Instance != "i-b" || !strings.Contains(screen, "at least up to 2026-01-01 11:59:56 UTC, revision 900") {
 		t.Error(screen)
 	}

@@ -1,13 +1,16 @@
+// Package terminate replaces one instance of a cluster, unless that would cost the quorum or a write.
 package terminate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
@@ -30,7 +33,7 @@ type Replacement struct {
 	Instance string
 	Force    bool // an objection is only a warning
 
-	Survey    func(context.Context) (*status.Survey, error)
+	View      func(context.Context) (*cluster.View, error)
 	Describe  func(context.Context) (Group, error)
 	Terminate func(ctx context.Context, instance string) error
 
@@ -52,7 +55,7 @@ func (r *Replacement) Run(ctx context.Context) error {
 		}
 		return r.await(ctx)
 	}
-	p := r.plan(ctx, &g)
+	p := r.plan(ctx)
 	r.show(&p, &g)
 	if err := r.refuse(&p); err != nil {
 		return err
@@ -60,10 +63,7 @@ func (r *Replacement) Run(ctx context.Context) error {
 	if !r.Confirm(ctx, "Replace "+r.Instance+"?") {
 		return operator.ErrCanceled
 	}
-	if g, err = r.Describe(ctx); err != nil { // the prompt can have been open for long
-		return err
-	}
-	p = r.plan(ctx, &g)
+	p = r.plan(ctx) // the prompt can have been open for long
 	if err := r.refuse(&p); err != nil {
 		return err
 	}
@@ -74,20 +74,28 @@ func (r *Replacement) Run(ctx context.Context) error {
 	return r.await(ctx)
 }
 
-func (r *Replacement) plan(ctx context.Context, g *Group) Plan {
+// plan waits for one more heartbeat if only the age of the evidence speaks against the termination.
+func (r *Replacement) plan(ctx context.Context) cluster.Loss {
 	operator.WaitsFor(ctx, "the status of the members")
-	v, err := r.Survey(ctx)
-	if err != nil {
-		return Plan{Role: "unknown", Remains: "unknown", Objection: fmt.Errorf("the state of the cluster is unknown: %w", err)}
+	for looks := 0; ; looks++ {
+		v, err := r.View(ctx)
+		if err != nil {
+			return cluster.Loss{Role: "unknown", Remains: "unknown", Objection: fmt.Errorf("the state of the cluster is unknown: %w", err)}
+		}
+		p := v.MayLose(r.Instance)
+		if v.Remote {
+			p.Unchecked = append(p.Unchecked, "any failure since this status was sent to CloudWatch, "+operator.Ago(v.Here.At))
+		}
+		if !errors.Is(p.Objection, cluster.ErrOutdated) || r.Force || looks == looksPerHeartbeat || rollout.Sleep(ctx, r.Pause) != nil {
+			return p
+		}
 	}
-	p := NewPlan(v, r.Instance, g.isLeaving)
-	if v.Remote {
-		p.Unchecked = append(p.Unchecked, "any failure since this status was sent to CloudWatch, "+operator.Ago(v.Here.At))
-	}
-	return p
 }
 
-func (r *Replacement) show(p *Plan, g *Group) {
+// looksPerHeartbeat outlasts [status.HeartbeatEvery], at one look in 3 s.
+const looksPerHeartbeat = 12
+
+func (r *Replacement) show(p *cluster.Loss, g *Group) {
 	r.Show("Terminates", " %s with its volumes: %s", r.Instance, p.Role)
 	r.Show("Remains", " %s", p.Remains)
 	r.Show("Launches", " a new instance of %s, which gets its data from the cluster", g.Name)
@@ -99,7 +107,7 @@ func (r *Replacement) show(p *Plan, g *Group) {
 	}
 }
 
-func (r *Replacement) refuse(p *Plan) error {
+func (r *Replacement) refuse(p *cluster.Loss) error {
 	if p.Objection == nil || r.Force {
 		return nil
 	}
@@ -127,7 +135,7 @@ func (r *Replacement) pending(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v, err := r.Survey(ctx)
+	v, err := r.View(ctx)
 	if err != nil {
 		return err
 	}

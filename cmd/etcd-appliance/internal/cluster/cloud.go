@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
+	cfntypes "github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// detailTimeout bounds the requests without which a view is only less detailed. The caller may lack
+// their permissions, and EC2 cannot list a group's instances during an availability zone outage.
+const detailTimeout = 5 * time.Second
+
+// tolerableSkew is above the error of a Date header, which has whole seconds and takes time to arrive.
+const tolerableSkew = 3 * time.Second
+
+// cloud reads the group and its rollout. It also returns the time by AWS's clock, which the
+// instances follow and a laptop may not.
+func (s *Source) cloud(ctx context.Context) (*status.Cloud, time.Time, error) {
+	c := &status.Cloud{Region: s.AWS.Region}
+	if s.Group == "" {
+		return c, time.Now(), nil
+	}
+	out, err := autoscaling.NewFromConfig(s.AWS).DescribeAutoScalingGroups(ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{s.Group}})
+	if err != nil {
+		return nil, time.Time{}, fmt.Errorf("read the group %s: %w", s.Group, err)
+	}
+	var skew time.Duration
+	if at, isKnown := middleware.GetServerTime(out.ResultMetadata); isKnown && time.Until(at).Abs() > tolerableSkew {
+		skew = time.Until(at)
+	}
+	now := time.Now().Add(skew).UTC()
+	if len(out.AutoScalingGroups) == 0 {
+		return c, now, nil
+	}
+	g := &out.AutoScalingGroups[0]
+	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
+	defer cancel()
+	var described []ec2types.Instance
+	var update, refresh *status.Change
+	var all sync.WaitGroup
+	all.Go(func() { described = s.instances(ctx) })
+	all.Go(func() { update = s.update(ctx, g) })
+	all.Go(func() { refresh = s.refresh(ctx) })
+	all.Wait()
+	if update != nil && refresh != nil {
+		update.Percent = refresh.Percent
+	}
+	c.Group, c.Rollout = groupOf(g, described, now), cmp.Or(update, refresh)
+	return c, time.Now().Add(skew), nil
+}
+
+func groupOf(g *astypes.AutoScalingGroup, described []ec2types.Instance, now time.Time) status.Group {
+	out := status.Group{Known: status.Fact{Is: states.Yes}, At: &now, Desired: int(aws.ToInt32(g.DesiredCapacity))}
+	for _, listed := range g.Instances {
+		in := status.Instance{ID: aws.ToString(listed.InstanceId), Zone: aws.ToString(listed.AvailabilityZone)}
+		switch lifecycle := string(listed.LifecycleState); {
+		case strings.HasPrefix(lifecycle, "Pending"):
+			in.InGroup, in.Phase = true, status.Launching
+		case strings.HasPrefix(lifecycle, "Terminat"):
+			in.Phase = status.Terminating
+		default:
+			in.InGroup = listed.LifecycleState == astypes.LifecycleStateInService
+		}
+		out.Instances = append(out.Instances, in)
+	}
+	for i := range described {
+		d := &described[i]
+		n := slices.IndexFunc(out.Instances, func(in status.Instance) bool { return in.ID == aws.ToString(d.InstanceId) })
+		if n < 0 {
+			n, out.Instances = len(out.Instances), append(out.Instances, status.Instance{ID: aws.ToString(d.InstanceId)})
+		}
+		in := &out.Instances[n]
+		in.Address, in.Launched, in.State.Is = aws.ToString(d.PrivateIpAddress), d.LaunchTime, stateOf(d.State)
+	}
+	slices.SortFunc(out.Instances, func(a, b status.Instance) int { return cmp.Compare(a.ID, b.ID) })
+	return out
+}
+
+func stateOf(s *ec2types.InstanceState) states.InstanceState {
+	if s == nil {
+		return states.InstanceUnknown
+	}
+	return map[ec2types.InstanceStateName]states.InstanceState{
+		ec2types.InstanceStateNamePending: states.InstancePending, ec2types.InstanceStateNameRunning: states.InstanceRunning,
+		ec2types.InstanceStateNameStopping: states.InstanceStopped, ec2types.InstanceStateNameStopped: states.InstanceStopped,
+		ec2types.InstanceStateNameShuttingDown: states.InstanceTerminated, ec2types.InstanceStateNameTerminated: states.InstanceTerminated,
+	}[s.Name]
+}
+
+// instances queries EC2, because Auto Scaling notices a terminated instance only after minutes.
+func (s *Source) instances(ctx context.Context) (found []ec2types.Instance) {
+	pages := ec2.NewDescribeInstancesPaginator(ec2.NewFromConfig(s.AWS), &ec2.DescribeInstancesInput{
+		Filters: []ec2types.Filter{{Name: aws.String("tag:aws:autoscaling:groupName"), Values: []string{s.Group}}},
+	})
+	for pages.HasMorePages() {
+		page, err := pages.NextPage(ctx)
+		if err != nil {
+			break
+		}
+		for _, r := range page.Reservations {
+			found = append(found, r.Instances...)
+		}
+	}
+	return found
+}
+
+// update returns the update or rollback of the group's stack, or nil.
+func (s *Source) update(ctx context.Context, g *astypes.AutoScalingGroup) *status.Change {
+	i := slices.IndexFunc(g.Tags, func(t astypes.TagDescription) bool { return aws.ToString(t.Key) == "aws:cloudformation:stack-name" })
+	if i < 0 {
+		return nil
+	}
+	out, err := cloudformation.NewFromConfig(s.AWS).DescribeStacks(ctx, &cloudformation.DescribeStacksInput{StackName: g.Tags[i].Value})
+	if err != nil || len(out.Stacks) == 0 {
+		return nil
+	}
+	switch k := &out.Stacks[0]; k.StackStatus {
+	case cfntypes.StackStatusUpdateInProgress, cfntypes.StackStatusUpdateCompleteCleanupInProgress:
+		return &status.Change{Kind: status.Update, Since: k.LastUpdatedTime}
+	case cfntypes.StackStatusUpdateRollbackInProgress, cfntypes.StackStatusUpdateRollbackCompleteCleanupInProgress:
+		return &status.Change{Kind: status.Rollback, Since: k.LastUpdatedTime}
+	default:
+		return nil
+	}
+}
+
+// refresh returns the group's instance refresh, or nil.
+func (s *Source) refresh(ctx context.Context) *status.Change {
+	out, err := autoscaling.NewFromConfig(s.AWS).DescribeInstanceRefreshes(ctx, &autoscaling.DescribeInstanceRefreshesInput{
+		AutoScalingGroupName: &s.Group, MaxRecords: aws.Int32(1),
+	})
+	if err != nil || len(out.InstanceRefreshes) == 0 {
+		return nil
+	}
+	switch r := &out.InstanceRefreshes[0]; r.Status {
+	case astypes.InstanceRefreshStatusPending, astypes.InstanceRefreshStatusInProgress, astypes.InstanceRefreshStatusBaking:
+		return &status.Change{Kind: status.Refresh, Since: r.StartTime, Percent: new(int(aws.ToInt32(r.PercentageComplete)))}
+	case astypes.InstanceRefreshStatusRollbackInProgress:
+		return &status.Change{Kind: status.Rollback, Since: r.StartTime}
+	default:
+		return nil
+	}
+}

@@ -1,0 +1,211 @@
+package machine_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	cfn "github.com/aws/aws-sdk-go-v2/service/cloudformation"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+)
+
+const (
+	sampleEvery = 2 * time.Second
+	// statusLag is how long a daemon may take to notice a change and send it. It is below the 30 s
+	// of a heartbeat, which a status that merely repeats the last one would need.
+	statusLag = 25 * time.Second
+)
+
+// sample is the output of status --json, as a script reads it.
+type sample struct {
+	begun, ended time.Time
+	code         int
+
+	Healthy  bool
+	Problems []string
+	Verdict  struct {
+		Grade, Title, Cause string
+		Remedy              *struct{ Action, Instance, Text string }
+	}
+	Members    []struct{ Instance, Role, Health string }
+	NonMembers []struct{ ID string }
+	Change     struct{ Kind string }
+}
+
+// fact is what the rig has seen itself: the servers, the group and the stack.
+type fact struct {
+	*clusterview.View
+	stack string
+}
+
+// expected is what status must show during a step.
+type expected struct {
+	titles string // a pattern for one of them
+	isCalm bool   // nothing goes wrong
+}
+
+// sampled runs status throughout a step, and then compares each output with the rig's facts.
+func sampled(step func(*shop, *testing.T), want expected) func(*shop, *testing.T) {
+	return func(s *shop, t *testing.T) {
+		s.settles(t, patience)
+		var samples []sample
+		var facts []fact
+		ctx, stop := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		all.Go(func() { facts = s.facts(ctx) })
+		all.Go(func() { samples = s.samples(ctx, t) })
+		defer func() { // also after a failed step, which the samples can explain
+			stop()
+			all.Wait()
+			compare(t, samples, facts, want)
+		}()
+		step(s, t)
+	}
+}
+
+func (s *shop) facts(ctx context.Context) (facts []fact) {
+	client := cfn.NewFromConfig(cloud.AWS(region))
+	_, _ = s.Wait(ctx, func(v *clusterview.View) error {
+		out, err := client.DescribeStacks(ctx, &cfn.DescribeStacksInput{StackName: &s.name})
+		if err == nil && len(v.Instances) > 0 {
+			facts = append(facts, fact{v, string(out.Stacks[0].StackStatus)})
+		}
+		return errors.New("the step continues")
+	})
+	return facts
+}
+
+func (s *shop) samples(ctx context.Context, t *testing.T) (samples []sample) {
+	for ; ; time.Sleep(sampleEvery) {
+		one, cmd := sample{begun: time.Now()}, s.command(ctx, "status", s.name, "--json")
+		out, err := cmd.Output()
+		if ctx.Err() != nil {
+			return samples
+		}
+		if jsonErr := json.Unmarshal(out, &one); jsonErr != nil {
+			t.Errorf("status has printed %q: %v", out, errors.Join(err, jsonErr))
+			return samples
+		}
+		one.ended, one.code = time.Now(), cmd.ProcessState.ExitCode()
+		samples = append(samples, one)
+	}
+}
+
+func compare(t *testing.T, samples []sample, facts []fact, want expected) {
+	var last string
+	compared, isSeen := 0, false
+	for i := range samples {
+		s := &samples[i]
+		text := fmt.Sprintf("%s, exit code %d: %s. %s %q", s.Verdict.Grade, s.code, s.Verdict.Title, s.Verdict.Cause, s.Problems)
+		if s.Verdict.Remedy != nil {
+			text += " " + s.Verdict.Remedy.Text
+		}
+		if text != last {
+			t.Logf("%s %s", s.begun.Format(time.TimeOnly), text)
+		}
+		last, isSeen = text, isSeen || regexp.MustCompile(want.titles).MatchString(s.Verdict.Title)
+		recent, during := around(facts, s.begun.Add(-statusLag), s.ended), around(facts, s.begun, s.ended)
+		if during == nil {
+			continue
+		}
+		compared++
+		for _, lie := range slices.Concat(s.liesAboutAWS(during), s.liesAboutMembers(recent, want)) {
+			t.Errorf("%s: %s", s.begun.Format(time.TimeOnly), lie)
+		}
+	}
+	t.Logf("%d of %d samples are compared with %d facts", compared, len(samples), len(facts))
+	if !isSeen || compared < len(samples)/2 {
+		t.Errorf("want the title %s, and facts for most samples", want.titles)
+	}
+}
+
+// around returns the facts from the last one before a period to the first one after it. It returns
+// nil if one of these is missing.
+func around(facts []fact, from, to time.Time) []fact {
+	first := slices.IndexFunc(facts, func(f fact) bool { return f.Ended.After(from) })
+	last := slices.IndexFunc(facts, func(f fact) bool { return f.Begun.After(to) })
+	if first < 2 || last < 0 {
+		return nil
+	}
+	return facts[first-2 : last+1] // the stack is read after the view has ended
+}
+
+func always(facts []fact, holds func(fact) bool) bool {
+	return len(facts) > 0 && !slices.ContainsFunc(facts, func(f fact) bool { return !holds(f) })
+}
+
+func (f fact) serving() (ids []string) {
+	for _, i := range f.Instances {
+		if i.Etcd.Serves {
+			ids = append(ids, i.ID)
+		}
+	}
+	return ids
+}
+
+// liesAboutAWS allows no lag, because status reads AWS itself.
+func (s *sample) liesAboutAWS(facts []fact) (lies []string) {
+	if s.Healthy != (s.code == 0) {
+		lies = append(lies, "the exit code contradicts the field healthy")
+	}
+	for state, kind := range map[string]string{"UPDATE_IN_PROGRESS": "update", "UPDATE_ROLLBACK_IN_PROGRESS": "rollback"} {
+		if always(facts, func(f fact) bool { return f.stack == state }) && s.Change.Kind != kind {
+			lies = append(lies, "it does not show the "+kind)
+		}
+		if always(facts, func(f fact) bool { return strings.HasSuffix(f.stack, "_COMPLETE") }) && s.Change.Kind == kind {
+			lies = append(lies, "there is no "+kind)
+		}
+	}
+	for _, i := range facts[0].Instances {
+		is := func(state string) bool {
+			return always(facts, func(f fact) bool { now, _ := f.Instance(i.ID); return strings.HasPrefix(now.Lifecycle, state) })
+		}
+		if (is("InService") || is("Pending")) && s.Verdict.Grade != "bad" && s.Verdict.Title != "No leader" && !s.lists(i.ID) {
+			lies = append(lies, "it omits "+i.ID)
+		}
+		if r := s.Verdict.Remedy; is("Terminat") && r != nil && r.Instance == i.ID {
+			lies = append(lies, "its advice concerns "+i.ID+", which is being terminated")
+		}
+	}
+	return lies
+}
+
+func (s *sample) lists(id string) bool {
+	return slices.ContainsFunc(s.Members, func(m struct{ Instance, Role, Health string }) bool { return m.Instance == id }) ||
+		slices.Contains(s.NonMembers, struct{ ID string }{id})
+}
+
+// liesAboutMembers returns what has been untrue in all recent facts.
+func (s *sample) liesAboutMembers(facts []fact, want expected) (lies []string) {
+	lie := func(isClaimed bool, isRefuted func(fact) bool, text string) {
+		if isClaimed && always(facts, isRefuted) {
+			lies = append(lies, text)
+		}
+	}
+	for _, m := range s.Members {
+		serves := func(f fact) bool { return slices.Contains(f.serving(), m.Instance) }
+		lie(m.Health == "yes" && m.Role != "learner", func(f fact) bool { return !serves(f) }, m.Instance+" is not healthy")
+		lie(m.Health == "no", serves, m.Instance+" is healthy")
+	}
+	isBad := s.Verdict.Grade == "bad"
+	lie(isBad, func(f fact) bool { return len(f.serving()) > 0 }, "clients are served")
+	lie(!isBad, func(f fact) bool { return len(f.serving()) == 0 }, "no client is served")
+	lie(s.Healthy, func(f fact) bool { return len(f.serving()) != 3 }, "the cluster is not whole")
+	lie(!s.Healthy, func(f fact) bool {
+		return f.Settled(3) == nil && !slices.ContainsFunc(f.Instances, func(i clusterview.Instance) bool { return i.Lifecycle != "" && i.Lifecycle != "InService" })
+	}, "the cluster is whole")
+	// A busy host can make a member miss a probe, and then the rig may see that too.
+	isAlarmed := isBad || s.Verdict.Grade == "warn" || s.Verdict.Remedy != nil
+	lie(want.isCalm && isAlarmed, func(f fact) bool {
+		return !slices.ContainsFunc(f.InService(), func(i clusterview.Instance) bool { return !i.Etcd.Serves })
+	}, "nothing is wrong")
+	return lies
+}
