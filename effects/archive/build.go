@@ -23,6 +23,8 @@ import (
 type Progress func(step string, done, total int64)
 
 // Build writes the snapshot file of the plan's revision, for `etcdutl snapshot restore`. It verifies all that it reads: checksums, and that no revision is missing.
+// A killed process leaves a database with an earlier revision at the path, so a file for people
+// needs [Plan.BuildUnnamed].
 func (p *Plan) Build(ctx context.Context, path string, progress Progress) error {
 	return p.buildFile(ctx, path, 0, progress)
 }
@@ -52,6 +54,32 @@ func (p *Plan) buildFile(ctx context.Context, path string, spare float64, progre
 		return errors.Join(err, os.Remove(path))
 	}
 	return nil
+}
+
+// BuildUnnamed is [Plan.Build] for a file in a directory that has no name, so that it disappears
+// with the process at the latest. The caller closes it.
+func (p *Plan) BuildUnnamed(ctx context.Context, dir string, progress Progress) (*Spool, error) {
+	file, err := TempFile(dir)
+	if err != nil {
+		return nil, err
+	}
+	changed, err := p.build(ctx, file.file, file.Path(), 0, progress)
+	if err == nil && changed {
+		err = seal(file.file, progress)
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// Seal appends the checksum of a snapshot to a copy of a member's database.
+func Seal(path string) error {
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(seal(file, func(string, int64, int64) {}), file.Close())
 }
 
 // BuildTemp builds the snapshot file in a directory, and calls use with a path to it. The file has no name, so it disappears with the process at the latest. It is not

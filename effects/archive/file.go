@@ -47,6 +47,15 @@ func CheckFile(path string) (hasChecksum bool, err error) {
 	return false, fmt.Errorf("the snapshot is truncated or was modified: etcd writes no file of %d bytes", info.Size())
 }
 
+// CopySnapshot copies a snapshot file, and returns an error unless it ends with its checksum.
+func CopySnapshot(to io.Writer, from io.Reader) error {
+	v := &verifier{sum: sha256.New()}
+	if _, err := io.Copy(io.MultiWriter(to, v), from); err != nil {
+		return err
+	}
+	return v.err()
+}
+
 // checkStructure reads every record.
 func checkStructure(file *os.File) error {
 	return viewUntrusted(file, func(tx *bolt.Tx, tree *pageTree) error {

@@ -12,6 +12,9 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
+// ErrChanged is returned by [CopyDatabase] for a server that applies writes.
+var ErrChanged = errors.New("etcd has changed its database while it was copied")
+
 // CopyDatabase copies the database of a server that is stopped, or has no quorum. A running server
 // locks the file against bbolt, and one that was started without a quorum sends no snapshot.
 func CopyDatabase(from string, to io.Writer) error {
@@ -32,7 +35,7 @@ func CopyDatabase(from string, to io.Writer) error {
 		return err
 	}
 	if !bytes.Equal(before, after) {
-		return errors.New("etcd has changed its database while it was copied")
+		return ErrChanged
 	}
 	return nil
 }

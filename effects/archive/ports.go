@@ -120,6 +120,20 @@ func (s *Spool) Write(p []byte) (int, error) {
 // ReadAt implements [io.ReaderAt].
 func (s *Spool) ReadAt(p []byte, at int64) (int, error) { return s.file.ReadAt(p, at) }
 
+// MoveTo writes the file, and frees its disk space meanwhile where the filesystem can.
+func (s *Spool) MoveTo(to io.Writer) error {
+	for at := int64(0); ; {
+		n, err := io.Copy(to, io.NewSectionReader(s, at, spoolCheck))
+		if err != nil || n == 0 {
+			return err
+		}
+		at += n
+		if freeing, ok := any(s).(interface{ release(size int64) }); ok {
+			freeing.release(at)
+		}
+	}
+}
+
 // Close deletes the file.
 func (s *Spool) Close() error { return s.file.Close() }
 

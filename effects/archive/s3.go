@@ -37,6 +37,9 @@ type Bucket struct {
 	Prefix string // empty, or with a slash at its end
 	// Part is the size of the parts of a large object. The default is 64 MiB, with which an object can have 640 GiB.
 	Part int64
+	// Stall is how long an upload may send nothing. It replaces the deadline that suits an instance,
+	// which expects 1 MiB a second. Zero keeps that deadline.
+	Stall time.Duration
 }
 
 const (
@@ -104,13 +107,24 @@ func (b *Bucket) Create(ctx context.Context, name string, content Content) error
 }
 
 func (b *Bucket) createSmall(ctx context.Context, name string, content Content) error {
-	ctx, cancel := deadline(ctx, content.Size())
+	size := content.Size()
+	return mapError(b.send(ctx, content, size, func(ctx context.Context, content io.ReaderAt) error {
+		_, err := b.S3.PutObject(ctx, &s3.PutObjectInput{
+			Bucket: &b.Name, Key: aws.String(b.Prefix + name), IfNoneMatch: aws.String("*"),
+			Body: io.NewSectionReader(content, 0, size), ContentLength: &size,
+		})
+		return err
+	}))
+}
+
+// send makes one request that uploads up to size bytes of some content.
+func (b *Bucket) send(ctx context.Context, content io.ReaderAt, size int64, request func(context.Context, io.ReaderAt) error) error {
+	if b.Stall > 0 {
+		return WhileMoving(ctx, b.Stall, func(ctx context.Context, m Movement) error { return request(ctx, m.ReaderAt(content)) })
+	}
+	ctx, cancel := deadline(ctx, size)
 	defer cancel()
-	_, err := b.S3.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &b.Name, Key: aws.String(b.Prefix + name), IfNoneMatch: aws.String("*"),
-		Body: io.NewSectionReader(content, 0, content.Size()), ContentLength: aws.Int64(content.Size()),
-	})
-	return mapError(err)
+	return request(ctx, content)
 }
 
 // deadline gives a transfer time in proportion to its size.
@@ -136,10 +150,14 @@ func (b *Bucket) createLarge(ctx context.Context, name string, content Content, 
 	var parts []types.CompletedPart
 	for at := int64(0); at < content.Size(); at += part {
 		number := aws.Int32(int32(len(parts)) + 1) //nolint:gosec // at most 10,000
-		done, err := b.upload(ctx, &s3.UploadPartInput{
-			Bucket: &b.Name, Key: key, UploadId: upload.UploadId, PartNumber: number,
-			Body: io.NewSectionReader(content, at, min(part, content.Size()-at)), ChecksumAlgorithm: types.ChecksumAlgorithmCrc32,
-		}, part)
+		var done *s3.UploadPartOutput
+		err := b.send(ctx, content, part, func(ctx context.Context, from io.ReaderAt) (err error) {
+			done, err = b.S3.UploadPart(ctx, &s3.UploadPartInput{
+				Bucket: &b.Name, Key: key, UploadId: upload.UploadId, PartNumber: number,
+				Body: io.NewSectionReader(from, at, min(part, content.Size()-at)), ChecksumAlgorithm: types.ChecksumAlgorithmCrc32,
+			})
+			return err
+		})
 		if err != nil {
 			return mapError(err)
 		}
@@ -151,12 +169,6 @@ func (b *Bucket) createLarge(ctx context.Context, name string, content Content, 
 		Bucket: &b.Name, Key: key, UploadId: upload.UploadId, IfNoneMatch: aws.String("*"), MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
 	})
 	return mapError(err)
-}
-
-func (b *Bucket) upload(ctx context.Context, in *s3.UploadPartInput, size int64) (*s3.UploadPartOutput, error) {
-	ctx, cancel := deadline(ctx, size)
-	defer cancel()
-	return b.S3.UploadPart(ctx, in)
 }
 
 // Get implements [Store].

@@ -85,31 +85,6 @@ func (d *Dir) writeRecord(rec record) error {
 	return WriteFile(filepath.Join(d.root, recordName), append(data, '\n'))
 }
 
-// WriteFile replaces a file, readable by its owner only, so that after a crash or a power loss it has either the old content or the new one, never a
-// part: rename is atomic, and the fsyncs keep it from overtaking the data or getting lost (ext4 and xfs guarantee neither without them).
-func WriteFile(path string, data []byte) error {
-	if err := replace(path, data); err != nil {
-		return fmt.Errorf("cannot write %s: %w", path, explain(err))
-	}
-	return nil
-}
-
-func replace(path string, data []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return syncDir(filepath.Dir(path))
-}
-
 func syncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

@@ -52,7 +52,7 @@ func (d Databases) stage(ctx context.Context, data *database, bump int64, start 
 	if err != nil {
 		return 0, err
 	}
-	if err := os.WriteFile(filepath.Join(data.dir, manifestName), text, 0o600); err != nil {
+	if err := datadir.WriteFile(filepath.Join(data.dir, manifestName), text); err != nil {
 		return 0, err
 	}
 	if err := d.Dir.FinishStage(start.Token); err != nil {
