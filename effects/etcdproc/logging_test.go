@@ -107,7 +107,7 @@ func TestLogSettings_LimitWhatIsCopied(t *testing.T) {
 				t.Errorf("the cause is missing: %s", p.Detail)
 			}
 			for i, message := range []string{info, warning, fatal} {
-				level := []string{"info", "warn", "error"}[i]
+				level := []string{"info", "info", "error"}[i] // this warning of etcd is copied as info
 				line := regexp.MustCompile(`"level":"` + level + `".*"message":"[^"]*` + message)
 				if line.MatchString(log.String()) != want[i] {
 					t.Errorf("want %s copied: %t\n%s", level, want[i], log.String())

@@ -155,6 +155,10 @@ func (l *lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// sharedPort is a warning of every start, twice, unless --listen-client-http-urls is set
+// (embed/config.go Validate). The daemon manages the URLs, so an operator cannot act on it.
+const sharedPort = "Running http and grpc server on single port. This is not recommended for production."
+
 // logLine logs one line of etcd at the level that etcd gave it.
 func (l *lines) logLine(line []byte) {
 	if len(bytes.TrimSpace(line)) == 0 {
@@ -175,7 +179,11 @@ func (l *lines) logLine(line []byte) {
 	if from, why := rejectionIn(msg, fields); why != "" && l.rejected != nil {
 		l.rejected(from, why)
 	}
-	if r := rank(level); 0 <= r && r < l.least || !l.repeats.passes(levelOf(level), msg) {
+	r := rank(level)
+	if msg == sharedPort {
+		level = "info"
+	}
+	if 0 <= r && r < l.least || !l.repeats.passes(levelOf(level), msg) {
 		return
 	}
 	for _, known := range []string{"level", "msg", "ts", "stacktrace"} {

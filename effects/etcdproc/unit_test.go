@@ -409,3 +409,11 @@ func TestCommandLine_OfProcessThatHasJustStarted(t *testing.T) {
 		}
 	}
 }
+
+func TestTail_SharedPortIsNoWarning(t *testing.T) {
+	var out bytes.Buffer
+	(*lines)(newTail("", zerolog.New(&out))).logLine([]byte(`{"level":"warn","msg":"Running http and grpc server on single port. This is not recommended for production."}`))
+	if !strings.HasPrefix(out.String(), `{"level":"info"`) {
+		t.Errorf("got %s", &out)
+	}
+}

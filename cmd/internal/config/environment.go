@@ -47,7 +47,7 @@ func (e environment) source(f *pflag.Flag) (given, bool) {
 
 // readEnvironment reads an environment file. A missing file is empty.
 func readEnvironment(path string) (environment, error) {
-	text, err := datadir.ReadFileUpTo(path, maxSettings)
+	text, err := readSettings(path)
 	if errors.Is(err, datadir.ErrTooLarge) {
 		return environment{path: path}, cli.WithHint(err, "--environment-file must name a file with NAME=VALUE lines")
 	}
@@ -133,12 +133,34 @@ func parseEnvironment(path, text string) (environment, error) {
 		case !isSetting(name):
 			remark(start, "%s", noSetting(name))
 		}
+		if earlier := e.set[name]; earlier.value != "" && earlier.value != a.value && !slices.Contains(templateDefaults, name) {
+			line, _, _ := strings.Cut(strings.TrimPrefix(earlier.at, path+":"), ":")
+			remark(start, "%s is set again, so line %s has no effect: %s", name, line, adviceForRepeated(name))
+		}
 		e.set[name] = a
 	}
 	if more := len(e.remarks) - maxRemarks; more > 0 {
 		e.remarks = append(e.remarks[:maxRemarks], fmt.Sprintf("%s: %d more warnings are not shown", path, more))
 	}
 	return e, nil
+}
+
+// templateDefaults are the variables whose value in the templates an operator's later line replaces.
+var templateDefaults = []string{ownPrefix + "DNS_TTL", ownPrefix + "RECOVER_AFTER"}
+
+func adviceForRepeated(variable string) string {
+	if f := SettingOf(variable); f != nil && (f.Name == "etcd-arg" || slices.Contains(lists, f.Name)) {
+		return "write all values in one line, with spaces between them"
+	}
+	return "delete one of the two"
+}
+
+// ValueInFile returns the value that systemd reads after the equals sign of a line, and reports
+// whether it ends in that line.
+func ValueInFile(text string) (value string, ends bool) {
+	r := environmentReader{text: text + "\n"}
+	v := r.value()
+	return strings.TrimSuffix(v.text, "\n"), v.open == 0 && r.at <= len(text)
 }
 
 // rightSpelling says how to write a line that systemd ignores, from what stands before its first equals sign.

@@ -309,12 +309,27 @@ var (
 	spacedArg = regexp.MustCompile(`^(--?[a-z0-9-]+)\s+`)
 )
 
-// parseEtcdArgs parses one argument, or several with spaces between them, as people write them for a shell.
-func parseEtcdArgs(text string) ([]string, error) {
+// SplitEtcdArgs separates arguments with spaces between them, as people write them for a shell. A
+// value can contain spaces, as JSON does.
+func SplitEtcdArgs(text string) (args []string) {
 	text = strings.ReplaceAll(text, "\u00a0", " ") // no-break spaces, as they are copied from web pages
-	var args []string
 	for part := range strings.SplitSeq(nextArg.ReplaceAllString(strings.TrimSpace(text), "\x00$1"), "\x00") {
-		arg, err := parseEtcdArg(spacedArg.ReplaceAllString(part, "$1="))
+		if part != "" {
+			args = append(args, spacedArg.ReplaceAllString(part, "$1="))
+		}
+	}
+	return args
+}
+
+// parseEtcdArgs parses one argument, or several.
+func parseEtcdArgs(text string) ([]string, error) {
+	var args []string
+	parts := SplitEtcdArgs(text)
+	if len(parts) == 0 {
+		parts = []string{""} // which is refused
+	}
+	for _, part := range parts {
+		arg, err := parseEtcdArg(part)
 		if err != nil {
 			return nil, err
 		}

@@ -2,13 +2,17 @@ package config
 
 import (
 	"fmt"
+	"io/fs"
 	"math"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
@@ -16,6 +20,19 @@ const (
 	maxSettings = 64 << 10 // bytes of a settings file: four times the user data of an EC2 instance
 	maxRemarks  = 20
 )
+
+// drained has what pipes have delivered, by path: a command reads its settings several times.
+var drained sync.Map
+
+// readSettings reads a file with settings, which can be a pipe.
+func readSettings(path string) ([]byte, error) {
+	read := func() ([]byte, error) { return datadir.ReadFileUpTo(path, maxSettings) }
+	if info, err := os.Stat(path); err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
+		return read()
+	}
+	once, _ := drained.LoadOrStore(path, sync.OnceValues(read))
+	return once.(func() ([]byte, error))()
+}
 
 var sizeValue = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)\s*([KMGT])I?B?$`)
 

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -95,5 +97,41 @@ func TestInput_ManyUnknownSettingsAreCheap(t *testing.T) {
 func TestInput_YAMLInMarkdownFence(t *testing.T) {
 	if _, err := readYAML(fileWith(t, "```yaml\nclient-port: 1\n```\n")); !strings.Contains(cli.HintOf(err), "Markdown") {
 		t.Error(err)
+	}
+}
+
+func TestInput_YAMLLists(t *testing.T) {
+	for text, want := range map[string]string{
+		"active-regions: [eu-west-1, eu-central-1]":             "[eu-central-1 eu-west-1] []",
+		"active-regions:\n- eu-west-1\n- us-east-1,eu-west-2\n": "[eu-west-1 eu-west-2 us-east-1] []",
+		"active-regions: []\njoin: [a, b]":                      "[] [a b]",
+		"active-regions: [eu-west-1, mars]":                     `"mars", which is not a region`,
+		"hosted-zone: [a.example.org, b.example.org]":           "takes one value, not 2",
+		"etcd-arg:\n- --a={\"b\": 1}":                           "in single quotes",
+	} {
+		path := filepath.Join(t.TempDir(), "config.yaml")
+		flags := Flags(&Config{})
+		if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), flags.Set("config", path)); err != nil {
+			t.Fatal(err)
+		}
+		c, err := readConfig(flags)
+		if got := fmt.Sprint(c.ActiveRegions, c.Join, err, cli.HintOf(err)); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestInput_EnvironmentInPipeIsReadTwice(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	fmt.Fprintln(w, "A=1")
+	w.Close()
+	for range 2 {
+		if e, err := readEnvironment(fmt.Sprint("/dev/fd/", r.Fd())); e.set["A"].value != "1" {
+			t.Errorf("got %v and %v, want A=1", e.set, err)
+		}
 	}
 }

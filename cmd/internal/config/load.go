@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -155,6 +156,9 @@ func variable(f *pflag.Flag, env func(string) (string, bool)) (name, text string
 	return "", ""
 }
 
+// lists are the settings whose one value is a list, which an earlier source replaces as a whole.
+var lists = []string{"join", "active-regions"}
+
 // fromFile reads a YAML mapping whose keys are names of flags. It uses the text of each value, so that etcd-version: 3.10 is not 3.1.
 // A key without a value counts as not set.
 func fromFile(path string, known *pflag.FlagSet) (source, error) {
@@ -183,6 +187,9 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 			elements = value.Content
 		}
 		for _, e := range elements {
+			if e.Kind == yaml.MappingNode && name == "etcd-arg" { // as from a colon and a space in JSON
+				return nil, cli.WithHint(fmt.Errorf("%s:%d: etcd-arg: takes no nested value", path, e.Line), "write each flag as '--NAME=VALUE', in single quotes")
+			}
 			if e.Kind != yaml.ScalarNode {
 				return nil, cli.WithHint(fmt.Errorf("%s: takes no nested value", g.Where), "write it as "+name+": VALUE")
 			}
@@ -190,7 +197,7 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 				g.texts = append(g.texts, e.Value)
 			}
 		}
-		if name == "join" && len(g.texts) > 1 { // one list, which a later source replaces as a whole
+		if slices.Contains(lists, name) && len(g.texts) > 1 {
 			g.texts = []string{strings.Join(g.texts, ",")}
 		}
 		if len(g.texts) > 0 {
@@ -206,7 +213,7 @@ var strangeInYAML = regexp.MustCompile(`(?m)^ *\t|[\x{a0}\x{2000}-\x{200b}\x{202
 // readYAML returns the mapping of a file with one document. An empty file is an empty mapping.
 func readYAML(path string) (*yaml.Node, error) {
 	const hint = "a configuration file is one YAML mapping, such as cluster-name: releaseetcd"
-	text, err := datadir.ReadFileUpTo(path, maxSettings)
+	text, err := readSettings(path)
 	if errors.Is(err, datadir.ErrTooLarge) {
 		return nil, cli.WithHint(err, hint)
 	}
