@@ -25,7 +25,7 @@ Running the command again resumes it, or removes a failed stack and retries.`,
 			"  etcd-appliance create prod --vpc vpc-0123456789abcdef0 --instances 5 --set LoadBalancer=on --dry-run",
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt, NeedsName: true}, func(ctx context.Context, c *command.Call) error {
-		r.Name = c.Name
+		r.Name, c.PublicWords = c.Name, r.PublicWords()
 		return c.Session().Create(ctx, r.WithParameters(c.Command.Flags()))
 	})
 	r.AddCreateFlags(cmd.Flags())

@@ -44,9 +44,6 @@ Without CloudWatch, only the local daemon's recent events are shown.`,
 			return err
 		}
 		c.Note("%s since %s UTC, from %s", cli.Plural(len(list), "event", "events"), operator.UTC(since.Time), source)
-		if len(list) >= mostEvents {
-			c.Note("warning: older events are omitted")
-		}
 		return printEvents(c.Out, list, c.JSON)
 	})
 	since.Add(cmd.Flags(), "since", "24h")
@@ -66,16 +63,23 @@ func readEvents(ctx context.Context, stack *operator.Stack, c *config.Config, si
 	if silent != nil {
 		return nil, "", err
 	}
+	source = fmt.Sprintf("the daemon of this instance only (%v)", err)
 	list = slices.DeleteFunc(here.Events, func(e events.Event) bool { return e.Time.Before(since) })
-	return list, fmt.Sprintf("the daemon of this instance only (%v)", err), nil
+	if len(list) >= events.InMemory {
+		source += omitted(list, "it keeps only the last", events.InMemory)
+	}
+	return list, source, nil
+}
+
+func omitted(list []events.Event, why string, limit int) string {
+	return fmt.Sprintf("\nwarning: events before %s UTC may be omitted: %s %d", operator.UTC(list[0].Time), why, limit)
 }
 
 func storedEvents(ctx context.Context, c *config.Config, since time.Time) (list []events.Event, source string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
+	var isCut bool
 	group, err := look.OpenLog(ctx, c)
 	if err == nil {
-		list, err = group.Events(ctx, since, mostEvents)
+		list, isCut, err = group.LastEvents(ctx, since, mostEvents)
 	}
 	if err != nil {
 		return nil, "", err
@@ -83,6 +87,9 @@ func storedEvents(ctx context.Context, c *config.Config, since time.Time) (list 
 	source = c.LogGroup
 	if sent, err := group.Statuses(ctx); err == nil { // there is none after a failed installation
 		source += "; a daemon last wrote to it " + operator.Ago(sent[len(sent)-1].At)
+	}
+	if isCut && len(list) > 0 {
+		source += omitted(list, "the command reads only the last", mostEvents)
 	}
 	return list, source, nil
 }

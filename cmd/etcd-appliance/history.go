@@ -28,20 +28,28 @@ func newHistoryCommand() *cobra.Command {
 	var cluster string
 	var prefixes operator.Repeated
 	var since operator.PastTime
-	cmd := command.New(&cobra.Command{
-		Use:   "history {KEY | --prefix PREFIX} [s3://BUCKET/PREFIX]",
+	cmd := &cobra.Command{
+		Use:   "history [CLUSTER] {KEY | --prefix PREFIX} [s3://BUCKET/PREFIX]",
 		Short: "show the archived changes to a key or prefix",
 		Long: `Show the time, revision and new value of each archived change to a key, or to
 all keys with a prefix. The history continues across restores.`,
-		Example: "  etcd-appliance history --stack prod /app/database\n  etcd-appliance history --stack prod --prefix /app/ --since 90m",
+		Example: "  etcd-appliance history prod /app/database\n  etcd-appliance history prod --prefix /app/ --since 90m",
 		Args: func(cmd *cobra.Command, args []string) error {
 			keys, from := splitLocation(args)
-			if cmd.Flags().Changed("prefix") == (len(keys) == 1) || len(keys) > 1 {
+			switch hasPrefix := cmd.Flags().Changed("prefix"); {
+			case len(keys) == 0 && !hasPrefix:
 				return cli.WithHint(errors.New("no keys selected"), "specify one key, or a prefix with --prefix")
+			case len(keys) > 1 || len(keys) == 1 && hasPrefix:
+				return cli.WithHint(fmt.Errorf("%q is one key too many", keys[len(keys)-1]), "specify either one key, or prefixes with --prefix")
 			}
 			return operator.CheckURL(cmd, from)
 		},
-	}, command.Spec{Needs: command.Archive, Prints: command.Data, Lists: true}, func(ctx context.Context, c *command.Call) error {
+	}
+	isArgument := command.NameBefore(cmd, func(args []string) bool {
+		keys, _ := splitLocation(args)
+		return len(keys) == 2 || len(keys) == 1 && cmd.Flags().Changed("prefix")
+	})
+	command.New(cmd, command.Spec{Needs: command.Archive, Prints: command.Data, Lists: true, IsArgument: isArgument}, func(ctx context.Context, c *command.Call) error {
 		keys, from := splitLocation(c.Args)
 		store, err := c.Archive(ctx, from)
 		if err != nil {

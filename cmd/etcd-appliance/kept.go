@@ -159,14 +159,16 @@ func (i *keptItem) state() string {
 }
 
 func newKeptDeleteCommand(k *keptData) *cobra.Command {
-	return command.New(&cobra.Command{
-		Use:   "delete NAME",
+	cmd := &cobra.Command{
+		Use:   "delete [CLUSTER] NAME",
 		Short: "delete kept data and clear its report",
 		Long: `Delete a kept directory from its instance, and dismiss its notice in the
 archive. Any archived copy remains until you delete it from S3.`,
-		Example: "  etcd-appliance kept delete --stack prod 20261217T103200Z-member-was-removed",
+		Example: "  etcd-appliance kept delete prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
-	}, command.Spec{
+	}
+	return command.New(cmd, command.Spec{
+		IsArgument:  command.NameBeforeOne(cmd),
 		Credentials: command.Instance, Changes: command.AfterPrompt,
 		When: func(c *command.Call, spec *command.Spec) {
 			if k.needsKept(c, spec); c.Stack != nil && len(c.Stack.Instances()) > 0 {

@@ -19,6 +19,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 )
 
 // keptDiff shows what kept data has and the cluster lacks.
@@ -37,8 +38,8 @@ type keptDiff struct {
 
 func newKeptDiffCommand(k *keptData) *cobra.Command {
 	d := keptDiff{keptData: k}
-	cmd := command.New(&cobra.Command{
-		Use:   "diff NAME|DIRECTORY",
+	cmd := &cobra.Command{
+		Use:   "diff [CLUSTER] NAME|DIRECTORY",
 		Short: "show kept writes that are missing from the cluster",
 		Long: `Compare kept data, including unapplied writes in its write-ahead log, with the
 cluster at the same revision. Show each write that the cluster lacks, and then
@@ -47,10 +48,12 @@ read-only.
 
 With --json, print one line per write, with base64-encoded "key" and "value"
 fields, one "differs" line per other key, and a summary line.`,
-		Example: "  etcd-appliance kept diff --stack prod 20261217T103200Z-member-was-removed",
+		Example: "  etcd-appliance kept diff prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
-	}, command.Spec{
-		Needs: command.Host, Credentials: command.Instance, Prints: command.Data, Lists: true,
+	}
+	command.New(cmd, command.Spec{
+		IsArgument: command.NameBeforeOne(cmd),
+		Needs:      command.Host, Credentials: command.Instance, Prints: command.Data, Lists: true,
 		When: func(c *command.Call, spec *command.Spec) {
 			k.needsKept(c, spec)
 			spec.Endless = d.limit == 0 // the daemon takes the first line for the error
@@ -119,11 +122,11 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 		return f, operator.ExplainArchive(err)
 	}
 	defer object.Close()
-	dir, err := os.MkdirTemp(d.etcd.Dir, "etcd-kept-")
+	dir, remove, err := datadir.Scratch(d.etcd.Dir)
 	if err != nil {
 		return f, err
 	}
-	defer os.RemoveAll(dir)
+	defer remove()
 	if err := kept.Unpack(object, dir); err != nil {
 		return f, fmt.Errorf("unpack the copy in %s: %w", d.etcd.Dir, err)
 	}

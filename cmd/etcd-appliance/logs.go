@@ -55,7 +55,7 @@ installation and its journal through Systems Manager, or else its serial console
 		},
 	}, f.run)
 	flags := cmd.Flags()
-	flags.IntVar(&f.Lines, "lines", 100, "`number` of lines of each instance, from the end")
+	flags.IntVar(&f.Lines, "lines", 100, "`number` of lines of each instance, from the end; with --since, all unless this is set")
 	f.since.Add(flags, "since", "")
 	config.AddSetting(flags, "level", &f.level, "info", config.OneOf("info", "warn", "error")).Usage = "the lowest `level` to show: info, warn or error (default: info)"
 	flags.BoolVar(&f.follow, "follow", false, "show new lines until Ctrl-C")
@@ -73,6 +73,9 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 	settings, err := c.Config()
 	if f.Instances = c.Args; len(c.Args) == 0 && c.Stack != nil {
 		f.Instances = c.Stack.Instances()
+	}
+	if f.Since = f.since.Time; !f.Since.IsZero() && c.Flag("lines") == "" {
+		f.Lines = mostLogLines
 	}
 	switch {
 	case err != nil:
@@ -92,10 +95,18 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	f.Since, f.JSON = f.since.Time, c.JSON
+	f.JSON = c.JSON
 	f.Level, _ = zerolog.ParseLevel(f.level) // the flag has checked it
 	r := &logs.Reader{Request: f.Request, Group: group, Out: c.Out}
+	var notes []string // they follow the lines, where a person sees them
+	r.Omitted = func(id string, shown int) {
+		notes = append(notes, fmt.Sprintf("%s has more lines than the last %d: %s", id, shown, adviceForMore(shown)))
+	}
 	silent, err := r.Print(ctx)
+	for _, note := range notes {
+		c.Note("%s", note)
+	}
+	r.Omitted = func(id string, _ int) { c.Note("warning: %s logs too fast, so some lines are omitted", id) }
 	for _, id := range silent {
 		c.Note("the daemon of %s has sent no log to %s", id, settings.LogGroup)
 	}
@@ -111,6 +122,13 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 	return f.printMachines(ctx, c, silent)
 }
 
+func adviceForMore(shown int) string {
+	if shown < mostLogLines {
+		return "raise --lines, or use --since without it"
+	}
+	return "raise --level, or search the log group in CloudWatch"
+}
+
 // printMachines shows what instances have logged without CloudWatch.
 func (f *logsFlags) printMachines(ctx context.Context, c *command.Call, instances []string) error {
 	shell, err := c.Shell(ctx)
@@ -121,7 +139,7 @@ func (f *logsFlags) printMachines(ctx context.Context, c *command.Call, instance
 	for _, id := range instances {
 		text, source, unreachable := "", "journal", errors.New("it is no running instance of the cluster")
 		if c.Stack.Runs(id) {
-			text, unreachable = logs.Journal(ctx, shell, id, f.Lines)
+			text, unreachable = logs.Journal(ctx, shell, id, f.Lines, f.Since)
 		}
 		if unreachable != nil {
 			source = "serial console"
@@ -131,7 +149,11 @@ func (f *logsFlags) printMachines(ctx context.Context, c *command.Call, instance
 			}
 		}
 		c.Note("the %s of %s:", source, id)
+		text, isCut := strings.CutSuffix(text, logs.Cut)
 		c.Say(strings.TrimSuffix(text, "\n"))
+		if isCut {
+			c.Note("the %s of %s has older lines, beyond --lines or what AWS returns", source, id)
+		}
 	}
 	if len(failed) > 0 {
 		return cli.WithHint(errors.Join(failed...), "check the ID; etcd-appliance events shows why an installation has failed")

@@ -25,55 +25,98 @@ func newSnapshotCommand() *cobra.Command {
 func newSnapshotSaveCommand() *cobra.Command {
 	var target archive.Target
 	var at operator.PastTime
-	cmd := command.New(&cobra.Command{
-		Use:   "save FILE",
+	var fromDisk bool
+	cmd := &cobra.Command{
+		Use:   "save [CLUSTER] FILE",
 		Short: "write the cluster's data to a file",
 		Long: `Build a snapshot file from the archive. It has all writes up to now, or up to --at
 or --revision. This also works for a deleted cluster. etcdutl of the cluster's
-version or later can read the file.`,
-		Example: "  etcd-appliance snapshot save --stack prod prod.db\n  etcd-appliance snapshot save --stack prod --at 90m before.db",
-		Args:    cobra.ExactArgs(1),
-	}, command.Spec{Needs: command.Archive}, func(ctx context.Context, c *command.Call) error {
+version or later can read the file. It gets its name when it is complete, and
+replaces no other file. Use - for standard output.
+
+Without a quorum, --from-disk saves a surviving member's database and log, which
+can have writes that the archive lacks. It chooses the instance with the newest
+data, unless you name one with --instance.`,
+		Example: `  etcd-appliance snapshot save prod prod.db
+  etcd-appliance snapshot save prod --at 90m before.db
+  etcd-appliance snapshot save prod - | gzip > prod.db.gz
+  etcd-appliance snapshot save prod --from-disk survivor.db`,
+		Args: cobra.ExactArgs(1),
+	}
+	command.New(cmd, command.Spec{
+		IsArgument: command.NameBeforeOne(cmd),
+		Needs:      command.Host, Credentials: command.Instance,
+		Send: func(ctx context.Context, c *command.Call) error {
+			if !fromDisk {
+				return cli.UsageError(errors.New("--instance requires --from-disk"))
+			}
+			return snapshot.FetchMember(ctx, c)
+		},
+		When: func(c *command.Call, spec *command.Spec) {
+			if c.Needs.Newest = fromDisk; !fromDisk {
+				spec.Needs = command.Archive
+			}
+		},
+	}, func(ctx context.Context, c *command.Call) error {
+		if fromDisk {
+			return snapshot.SaveMember(ctx, c)
+		}
 		if settings, err := c.Config(); err == nil && settings.Archive == "" {
 			return cli.WithHint(errors.New("no cluster with an archive is specified"),
-				"add --stack; without an archive, run etcdctl snapshot save on a machine with a route to the members")
+				"add --stack; without an archive, run etcdctl snapshot save on a machine with a route to the members, or add --from-disk on a member without a quorum")
 		}
+		out, err := snapshot.Create(ctx, c, c.Args[0])
+		if err != nil {
+			return err
+		}
+		defer out.Close()
 		isDeleted := c.Stack != nil && c.Stack.Group == ""
 		if target.Time = at.Time; target == (archive.Target{}) && !isDeleted {
-			var err error
 			if target, err = snapshot.Current(ctx, c); err != nil {
 				c.Note("warning: cannot tell whether the archive has the last writes: %v", err)
+				c.Note("if the cluster has no quorum, --from-disk saves the data of a surviving member")
 			}
 		}
-		if _, err := snapshot.Save(ctx, c, nil, target, c.Args[0]); err != nil {
+		if _, err := snapshot.Save(ctx, c, nil, target, out); err != nil || out.IsStream() {
 			return err
 		}
 		c.Say("To replace the cluster's data with it, run etcd-appliance snapshot restore " + cli.Quote(c.Args[0]))
 		return nil
 	})
 	operator.AddMoment(cmd.Flags(), &at, &target)
-	cmd.MarkFlagsMutuallyExclusive("at", "revision")
+	cmd.Flags().BoolVar(&fromDisk, snapshot.FromDiskFlag, false, "save the data of a member without a quorum, instead of the archive's")
+	cmd.Flags().Bool(snapshot.UploadFlag, false, "upload the snapshot for another machine")
+	_ = cmd.Flags().MarkHidden(snapshot.UploadFlag) // the flag exists
+	config.AddSettings(cmd.Flags(), config.Usage{"config", "the daemon's configuration file"})
+	cmd.MarkFlagsMutuallyExclusive("at", "revision", snapshot.FromDiskFlag)
+	cmd.MarkFlagsMutuallyExclusive("cluster-id", snapshot.FromDiskFlag)
 	return cmd
 }
 
 func newSnapshotRestoreCommand() *cobra.Command {
 	var r replace.Command
 	var request operation.RestoreRequest
-	cmd := command.New(&cobra.Command{
-		Use:   "restore FILE",
+	cmd := &cobra.Command{
+		Use:   "restore [CLUSTER] FILE",
 		Short: "replace the cluster's data with a snapshot file",
 		Long: `Replace all keys, users and roles with those of a snapshot, which can be packed with
 gzip, bzip2, xz, zstd, tar or zip. A file on this machine is first uploaded to
-the archive's bucket, also in a dry run, and expires there after a week.
+the archive's bucket, also in a dry run, and expires there after a week. Use -
+for standard input.
 
 The command shows the plan and the data loss, and prompts for confirmation. One
 instance then starts alone, and the others join after you approve the data. The
 old data remains on the instances and in the archive.`,
-		Example: "  etcd-appliance snapshot restore --stack prod prod.db",
+		Example: "  etcd-appliance snapshot restore prod prod.db\n  gpg --decrypt prod.db.gpg | etcd-appliance snapshot restore prod -",
 		Args:    cobra.ExactArgs(1),
-	}, command.Spec{
-		Needs: command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Resumes: true, Send: snapshot.Send,
-	}, func(ctx context.Context, c *command.Call) error {
+	}
+	command.New(cmd, command.Spec{
+		IsArgument: command.NameBeforeOne(cmd),
+		Needs:      command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Resumes: true, Send: snapshot.Send,
+	}, func(ctx context.Context, c *command.Call) (err error) {
+		if r.Stream, err = snapshot.OpenStream(ctx, c); err != nil {
+			return err
+		}
 		r.Version, r.Terminal = c.Version(), c.Terminal
 		return c.End(r.RestoreHere(ctx, c.Target, request, c.Args))
 	})

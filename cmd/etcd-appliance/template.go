@@ -2,18 +2,22 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -69,13 +73,9 @@ how to use each template.`,
 					return err
 				}
 				if c.name == "terraform" && strings.HasSuffix(output, "/") {
-					return writeFiles(output, templates.Terraform())
+					return writeFiles(cmd.Context(), output, templates.Terraform())
 				}
-				if output != "" {
-					return os.WriteFile(output, []byte(text), 0o644)
-				}
-				_, err = fmt.Fprint(cmd.OutOrStdout(), text)
-				return err
+				return files.Write(cmd.Context(), cmp.Or(output, files.Standard), cmd.OutOrStdout(), text)
 			},
 		}
 		if c.flags != nil {
@@ -93,12 +93,16 @@ how to use each template.`,
 	return cmd
 }
 
-func writeFiles(dir string, files map[string]string) error {
-	err := os.MkdirAll(dir, 0o755)
-	for name, text := range files {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+func writeFiles(ctx context.Context, dir string, texts map[string]string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
 	}
-	return err
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		if err := files.Write(ctx, filepath.Join(dir, name), nil, texts[name]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // templateFlag adds a flag with the parser of the daemon, so that no template contains a value that the daemon rejects. The values also become lines of files

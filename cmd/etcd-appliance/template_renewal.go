@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -26,12 +27,14 @@ func newRenewalTemplate(output *string) *cobra.Command {
 					"give --authority-key and --cluster-name, or --from with --authority-key or --trusted-ca-file, as for etcd-appliance cert"))
 			}
 			r.Name = access.RenewalUnit(r.User)
-			files := r.Files()
-			if *output != "" {
-				return writeFiles(*output, files)
+			units := r.Files()
+			if *output != "" && !files.IsStandardOutput(*output) {
+				return writeFiles(cmd.Context(), *output, units)
 			}
-			for _, name := range slices.Sorted(maps.Keys(files)) {
-				fmt.Fprintf(cmd.OutOrStdout(), "# /etc/systemd/system/%s\n%s\n", name, files[name])
+			for _, name := range slices.Sorted(maps.Keys(units)) {
+				if _, err := fmt.Fprintf(cmd.OutOrStdout(), "# /etc/systemd/system/%s\n%s\n", name, units[name]); err != nil {
+					return err
+				}
 			}
 			return nil
 		},

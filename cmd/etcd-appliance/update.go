@@ -25,7 +25,7 @@ The command refuses to replace a resource on which the data depends.`,
 			"  etcd-appliance update prod --image latest --release self\n" +
 			"  etcd-appliance update prod --cancel",
 	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
-		r.Name = c.Name
+		r.Name, c.PublicWords = c.Name, r.PublicWords()
 		return c.Session().Update(ctx, r.WithParameters(c.Command.Flags()))
 	})
 	r.AddUpdateFlags(cmd.Flags())

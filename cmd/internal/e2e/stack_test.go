@@ -70,7 +70,12 @@ func TestStack_NameIsEnough(t *testing.T) {
 	expect("etcdctl put SECRET-other 1 --yes", 0, "^OK\n$")
 	expect("etcdctl del SECRET-other", 1, "Runs +etcdctl del(?s:.*)canceled")
 	expect("snapshot save a.db", 0, "^cluster [^\n]*\nwrote revision")
-	expect("logs --lines 1 "+first.ID, 0, `^\d{4}-[^\n]*\n$`)
+	expect("logs --lines 1 "+first.ID, 0, `^\d{4}-[^\n]*\ni-\w+ has more lines than the last 1: raise --lines[^\n]*\n$`)
+	expect("logs --since 1h "+first.ID, 0, `^(\d{4}-[^\n]*\n){101,}$`)
+	expect("history releaseetcd SECRET-key", 0, `SECRET-value`)
+	expect("history releaseetcd --prefix SECRET-", 0, `SECRET-value`)
+	expect("history /a /b", 78, `"/b" is one key too many`)
+	expect("snapshot save releaseetcd a.db", 0, "wrote revision .* to a.db")
 	for _, change := range []string{
 		"etcdctl del SECRET-other", "replace " + first.ID, "admit app --prefix /app/ --enforce", "allow arn:aws:iam::123456789012:role/app --remove",
 		"roll --to 3.7 --cancel --nameserver " + r.Cloud.DNS(), "drill --nameserver " + r.Cloud.DNS(),

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
@@ -53,21 +52,7 @@ func (f *Certificate) Check() error {
 
 // replace keeps the owner and the mode of a file. Root renews it, and the application must still read it.
 func replace(file string, text []byte) error {
-	old, err := os.Stat(file)
-	if err != nil {
-		return datadir.WriteFile(file, text)
-	}
-	next := fmt.Sprint(file, ".", os.Getpid())
-	defer os.Remove(next)
-	if err := errors.Join(datadir.WriteFile(next, text), os.Chmod(next, old.Mode().Perm())); err != nil {
-		return err
-	}
-	if owner, known := old.Sys().(*syscall.Stat_t); known && os.Geteuid() == 0 {
-		if err := os.Chown(next, int(owner.Uid), int(owner.Gid)); err != nil {
-			return err
-		}
-	}
-	return os.Rename(next, file)
+	return datadir.WholeFile{Path: file, Inherits: true}.WriteBytes(text)
 }
 
 // name is the name of the files without their endings.

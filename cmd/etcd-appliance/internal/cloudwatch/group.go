@@ -125,8 +125,17 @@ func (g *Group) Record(ctx context.Context, e events.Event) error {
 
 // Events returns the newest events since a time, up to a limit, the oldest first.
 func (g *Group) Events(ctx context.Context, since time.Time, limit int) ([]events.Event, error) {
-	list, err := newest(ctx, g, eventStream, since, limit, fromJSON[events.Event])
-	return events.Merge(slices.DeleteFunc(list, func(e events.Event) bool { return e.Kind == "" })), err
+	list, _, err := g.LastEvents(ctx, since, limit)
+	return list, err
+}
+
+// LastEvents is [Group.Events], and reports whether the limit has cut off older ones.
+func (g *Group) LastEvents(ctx context.Context, since time.Time, limit int) (list []events.Event, isCut bool, err error) {
+	list, err = newest(ctx, g, eventStream, since, limit+1, fromJSON[events.Event])
+	if isCut = len(list) > limit; isCut { // before the repeated ones are merged
+		list = list[1:]
+	}
+	return events.Merge(slices.DeleteFunc(list, func(e events.Event) bool { return e.Kind == "" })), isCut, err
 }
 
 // Statuses returns the last statuses that the daemons have sent, however old they are.
@@ -170,7 +179,9 @@ func newest[T any](ctx context.Context, g *Group, stream string, since time.Time
 	in := &logs.GetLogEventsInput{LogGroupName: &g.name, LogStreamName: &stream, StartTime: aws.Int64(max(0, since.UnixMilli()))}
 	for skipped := 0; len(list) < limit; { // pages grow while lines are rejected
 		in.Limit = aws.Int32(int32(min(max(limit-len(list), skipped), 10000))) //nolint:gosec // it is small
-		out, err := g.calls.GetLogEvents(ctx, in)
+		page, cancel := context.WithTimeout(ctx, time.Minute)                  // for each, so that a slow link only takes longer
+		out, err := g.calls.GetLogEvents(page, in)
+		cancel()
 		if isMissing(err) {
 			err = ErrNothing
 		}

@@ -154,3 +154,17 @@ func ownWords(flags *pflag.FlagSet, words []string) (own, others []string) {
 	}
 	return own, others
 }
+
+// NameBefore is [Spec.IsArgument] for a command whose own arguments can look like the name of a
+// cluster. The first word is that name only if there is one argument too many.
+func NameBefore(cmd *cobra.Command, isOneTooMany func(args []string) bool) func(string) bool {
+	return func(word string) bool {
+		stack := cmd.Flag("stack")
+		return !isOneTooMany(cmd.Flags().Args()) || !stackName.MatchString(word) || stack.Changed && stack.Value.String() != word
+	}
+}
+
+// NameBeforeOne is [NameBefore] for a command with one argument.
+func NameBeforeOne(cmd *cobra.Command) func(string) bool {
+	return NameBefore(cmd, func(args []string) bool { return len(args) == 2 })
+}

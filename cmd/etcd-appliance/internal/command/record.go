@@ -15,6 +15,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -44,20 +45,30 @@ func (c *Call) RecordIn(ctx context.Context, logGroup string) {
 }
 
 func (c *Call) recordEnd(ctx context.Context, err error) {
-	r, end := c.record, "ended: "
-	switch {
-	case r == nil:
+	r := c.record
+	if r == nil {
 		return
-	case errors.Is(err, operator.ErrCanceled):
-		end = "canceled: "
-	case err != nil:
-		end = "failed: "
 	}
 	unrecorded := <-r.started
 	if unrecorded == nil {
-		unrecorded = r.add(ctx, end+c.publicLine()+r.outcome)
+		unrecorded = r.add(ctx, endOf(ctx, err, c.publicLine()+r.outcome))
 	}
 	c.warnUnrecorded(unrecorded)
+}
+
+// endOf returns the event for the end of a command line.
+func endOf(ctx context.Context, err error, line string) string {
+	switch {
+	case err == nil:
+		return "ended: " + line
+	case errors.Is(err, operator.ErrCanceled):
+		return "canceled: " + line
+	case errors.Is(err, lifecycle.ErrAWSContinues):
+		return "interrupted: " + line + " (AWS continues)"
+	case ctx.Err() != nil: // what it has started may still succeed
+		return "interrupted: " + line
+	}
+	return "failed: " + line
 }
 
 func (c *Call) warnUnrecorded(err error) {

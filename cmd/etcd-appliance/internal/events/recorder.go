@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	kept = 100 // events in memory
+	// InMemory is the number of events that a daemon keeps.
+	InMemory = 100
 	// repeatAfter is the time in which the same command is no news. Decisions repeat it until it has succeeded.
 	repeatAfter = time.Minute
 )
@@ -129,7 +130,7 @@ func (r *Recorder) addOnce(f *states.Observation, e Event) {
 
 func (r *Recorder) add(f *states.Observation, e Event) {
 	e.Time, e.Instance = cmp.Or(e.Time, f.Now).UTC(), f.Self.ID
-	r.latest = slices.Concat(r.latest[max(0, len(r.latest)-kept+1):], []Event{e})
+	r.latest = slices.Concat(r.latest[max(0, len(r.latest)-InMemory+1):], []Event{e})
 	if r.Emit != nil {
 		r.Emit(e)
 	}

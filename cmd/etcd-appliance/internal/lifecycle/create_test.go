@@ -161,6 +161,8 @@ func TestMergeSettings_KeepsWhatIsNotNamed(t *testing.T) {
 		{[]string{"A=", "C=3=4"}, nil, `ETCD_APPLIANCE_ETCD_ARG="--a=1 --b=2";B=x y;C=3=4`},
 		{nil, []string{"a=3", "--c=4"}, "A=1;ETCD_APPLIANCE_ETCD_ARG=--a=3 --b=2 --c=4;B=x y"},
 		{nil, []string{"--a= --b="}, "A=1;B=x y"},
+		{nil, []string{"--b", "c", "--d 4"}, "A=1;ETCD_APPLIANCE_ETCD_ARG=--a=1 --b --c --d=4;B=x y"},
+		{nil, []string{"--a", "--a=", `--b={"x": "y"}`}, `A=1;ETCD_APPLIANCE_ETCD_ARG=--b={"x": "y"};B=x y`},
 	} {
 		if got, err := mergeSettings(before, c.variables, c.flags); got != c.want {
 			t.Errorf("%q, %v; want %q", got, err, c.want)

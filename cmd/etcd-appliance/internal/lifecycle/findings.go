@@ -60,13 +60,13 @@ func etcdArgsOf(settings string) (args, ignored []string) {
 		switch flag, isEtcd := strings.CutPrefix(name, "ETCD_"); {
 		case !isEtcd || strings.HasPrefix(flag, "APPLIANCE_"):
 		case passes:
-			args = append(args, "--"+strings.ToLower(strings.ReplaceAll(flag, "_", "-"))+"="+variables[name])
+			args = append(args, "--"+strings.ToLower(strings.ReplaceAll(flag, "_", "-"))+"="+plain(variables[name]))
 		default:
 			ignored = append(ignored, name)
 		}
 	}
 	var c config.Config
-	if text := strings.Trim(variables[etcdArgs], `"'`); text != "" {
+	if text := plain(variables[etcdArgs]); text != "" {
 		_ = config.Flags(&c).Set("etcd-arg", text) // checkSettings has returned the error
 	}
 	return append(args, c.EtcdArgs...), ignored

@@ -1,11 +1,13 @@
 package lifecycle
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
 
 // parameterFlags are short forms of --set.
@@ -39,7 +41,7 @@ func (r *Request) addFlags(flags *pflag.FlagSet, release string) {
 			cli.Public.Set(flags, p.flag)
 		}
 	}
-	flags.StringArrayVar(&r.EtcdArgs, "etcd-arg", nil, "flag of etcd, as `--NAME=VALUE`; an empty value removes it; repeatable")
+	flags.StringArrayVar(&r.EtcdArgs, "etcd-arg", nil, "flag of etcd, as `--NAME[=VALUE]`; an empty value removes it; repeatable")
 	flags.StringArrayVar(&r.Env, "env", nil, "variable of the daemon, as `NAME=VALUE`; an empty value removes it; repeatable")
 	flags.StringVar(&r.Image, "image", "", "`AMI` ID, or latest for the newest Amazon Linux")
 	flags.StringVar(&r.Release, "release", "", "`file`, https:// or s3:// URL of a release "+release)
@@ -62,4 +64,49 @@ func (r *Request) WithParameters(flags *pflag.FlagSet) *Request {
 // isEmpty reports whether the request changes nothing.
 func (r *Request) isEmpty() bool {
 	return len(r.Set)+len(r.Env)+len(r.EtcdArgs) == 0 && r.Release == "" && r.Image == ""
+}
+
+// PublicWords returns the flags that an event may contain, although they can have any text. It omits
+// what can be a password or a token: variables of other programs, and parts of URLs.
+func (r *Request) PublicWords() (words []string) {
+	add := func(flag, text string) {
+		words = append(words, "--"+flag, cli.Quote(secretInURL.ReplaceAllString(text, "${1}${3}...${2}")))
+	}
+	for _, text := range r.EtcdArgs {
+		add("etcd-arg", withoutSecretFlags(text))
+	}
+	for _, text := range r.Env {
+		add("env", publicVariable(text))
+	}
+	for _, text := range r.Set {
+		if settings, ok := strings.CutPrefix(text, "Settings="); ok {
+			var lines []string
+			for line := range strings.SplitSeq(settings, ";") {
+				lines = append(lines, publicVariable(line))
+			}
+			text = "Settings=" + strings.Join(lines, ";")
+		}
+		add("set", text)
+	}
+	if r.Image != "" {
+		add("image", r.Image)
+	}
+	if r.Release != "" {
+		add("release", r.Release)
+	}
+	return words
+}
+
+var (
+	secretInURL = regexp.MustCompile(`(://)[^/\s]*(@)|(\?)\S+`)
+	secretFlag  = regexp.MustCompile(`((?:password|discovery-token|discovery-user)[= ])\S+`)
+)
+
+func withoutSecretFlags(text string) string { return secretFlag.ReplaceAllString(text, "${1}...") }
+
+func publicVariable(text string) string {
+	if name, value, _ := strings.Cut(text, "="); value != "" && config.SettingOf(name) == nil {
+		return name + "=..."
+	}
+	return withoutSecretFlags(text)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
@@ -165,30 +166,55 @@ const etcdArgs = "ETCD_APPLIANCE_ETCD_ARG"
 // mergeSettings changes variables and etcd's flags in the parameter Settings, and keeps the others.
 func mergeSettings(settings string, variables, flags []string) (string, error) {
 	lines := strings.FieldsFunc(settings, func(r rune) bool { return r == ';' })
-	for _, text := range slices.Concat(variables, flags) {
-		// Semicolons separate the variables, and systemd interprets the other characters.
-		if !strings.Contains(text, "=") || strings.ContainsAny(text, `;\'"`) {
-			return "", refuse("use NAME=VALUE without quotes, backslashes or semicolons; NAME= removes it", "%q cannot be set", text)
-		}
-	}
+	given := map[string]string{}
 	for _, variable := range variables {
-		lines = assign(lines, variable)
+		name, value, hasValue := strings.Cut(variable, "=")
+		if before, twice := given[name]; twice && before != value {
+			return "", refuse("give it once; for several flags of etcd, repeat --etcd-arg", "%s is set to both %q and %q", name, before, value)
+		} else if !hasValue {
+			return "", refuse("use NAME=VALUE; NAME= removes it", "flag --env: %q has no value", variable)
+		}
+		line, err := settingsLine(name, value)
+		if err != nil {
+			return "", err
+		}
+		given[name], lines = value, assign(lines, line)
 	}
 	if len(flags) > 0 {
-		args := strings.Fields(strings.Trim(config.VariablesIn(strings.Join(lines, "\n"))[etcdArgs], `"'`))
-		for _, flag := range strings.Fields(strings.Join(flags, " ")) {
-			args = assign(args, "--"+strings.TrimLeft(flag, "-"))
+		args := config.SplitEtcdArgs(plain(variablesOf(strings.Join(lines, ";"))[etcdArgs]))
+		for _, text := range flags {
+			for _, flag := range config.SplitEtcdArgs("--" + strings.TrimLeft(text, "- ")) {
+				args = assign(args, "--"+strings.TrimLeft(flag, "-"))
+			}
 		}
-		lines = assign(lines, etcdArgs+"="+strings.Join(args, " "))
+		line, err := settingsLine(etcdArgs, strings.Join(args, " "))
+		if err != nil {
+			return "", err
+		}
+		lines = assign(lines, line)
 	}
 	return strings.Join(lines, ";"), nil
 }
 
-// assign sets NAME=VALUE in a list, or removes it if the value is empty. It keeps the order, because
-// any change of the text replaces the instances.
+// settingsLine returns the line of the environment file that systemd reads as this value. It keeps
+// quotes that follow other text, and removes one of two backslashes (systemd.exec(5)).
+func settingsLine(name, value string) (string, error) {
+	// The template splits the parameter at semicolons, and its pattern allows only printable ASCII.
+	if i := strings.IndexFunc(value, func(r rune) bool { return r == ';' || r < ' ' || r > '~' }); i >= 0 {
+		r, _ := utf8.DecodeRuneInString(value[i:])
+		return "", refuse("use one line of ASCII characters without semicolons", "%s cannot be %q: a stack's settings cannot contain %q", name, value, r)
+	}
+	if strings.IndexAny(strings.TrimSpace(value), `"'`) == 0 {
+		return "", refuse("leave out the quotes around the value", "%s cannot be %q: systemd would remove its quotes", name, value)
+	}
+	return name + "=" + strings.ReplaceAll(value, `\`, `\\`), nil
+}
+
+// assign sets NAME=VALUE or a boolean flag in a list, and NAME= removes it. It keeps the order,
+// because any change of the text replaces the instances.
 func assign(list []string, assignment string) (changed []string) {
-	name, value, _ := strings.Cut(assignment, "=")
-	isDone := value == ""
+	name, value, hasValue := strings.Cut(assignment, "=")
+	isDone := hasValue && value == ""
 	for _, item := range list {
 		if other, _, _ := strings.Cut(item, "="); other != name {
 			changed = append(changed, item)
@@ -208,7 +234,14 @@ func checkSettings(settings, current string) error {
 		if slices.Contains(strings.Split(current, ";"), line) {
 			continue
 		}
-		name, value, _ := strings.Cut(line, "=")
+		name, text, _ := strings.Cut(line, "=")
+		value, ends := config.ValueInFile(text)
+		switch {
+		case !ends:
+			return refuse("close the quote, or double the backslash", "%s would continue in the next variable", line)
+		case name != "" && strings.Count(";"+settings, ";"+name+"=") > 1:
+			return refuse("give it once; separate the flags of etcd with spaces", "Settings has %s twice, and only the last one would count", name)
+		}
 		if err := config.CheckVariable(name, value); err != nil {
 			return err
 		}

@@ -86,6 +86,9 @@ const outage = 2 * time.Minute
 // renewal is how long a wait tolerates expired credentials. The SDK reads the token of SSO for each attempt.
 const renewal = 30 * time.Minute
 
+// ErrAWSContinues means that Ctrl-C has ended the wait for a change, but not the change.
+var ErrAWSContinues = errors.New("interrupted")
+
 // await calls poll until it reports the end.
 func (s *Session) await(ctx context.Context, poll func(context.Context) (done bool, err error)) error {
 	const resume = "AWS continues; run the same command again to resume"
@@ -108,7 +111,7 @@ func (s *Session) await(ctx context.Context, poll func(context.Context) (done bo
 		}
 		select {
 		case <-ctx.Done():
-			return cli.WithHint(errors.New("interrupted"), resume)
+			return cli.WithHint(ErrAWSContinues, resume)
 		case <-time.After(s.pause):
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/etcdflags"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/release"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
 // software is the release of a stack. One that has a source is built only when it is needed.
@@ -124,8 +125,11 @@ func (s *Session) upload(ctx context.Context, w *software, p parameters) error {
 		return err
 	}
 	s.say("Uploading the release (%d MB) to s3://%s", size/1e6, bucket)
-	if _, err := s3.NewFromConfig(s.aws, forS3).PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &bucket, Key: &key, Body: io.NewSectionReader(w.archive.File, 0, size), ExpectedBucketOwner: aws.String(s.caller.AccountID),
+	if err := archive.WhileMoving(ctx, archive.OperatorStall, func(ctx context.Context, m archive.Movement) error {
+		_, err := s3.NewFromConfig(s.aws, forS3).PutObject(ctx, &s3.PutObjectInput{
+			Bucket: &bucket, Key: &key, Body: io.NewSectionReader(m.ReaderAt(w.archive.File), 0, size), ExpectedBucketOwner: aws.String(s.caller.AccountID),
+		})
+		return err
 	}); err != nil {
 		return refuse("run the command again", "upload the release to %s: %w", bucket, err)
 	}

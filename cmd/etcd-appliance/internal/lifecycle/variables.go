@@ -128,7 +128,10 @@ func (s *Session) checkVariables(ctx context.Context, f *findings, earlier strin
 }
 
 // plain returns a value as systemd reads it.
-func plain(value string) string { return strings.Trim(strings.TrimSpace(value), `"'`) }
+func plain(text string) string {
+	value, _ := config.ValueInFile(text) // checkSettings refuses one that does not end
+	return value
+}
 
 func (f *findings) checkSetting(name, setting, value string, p parameters) error {
 	switch {

@@ -34,6 +34,8 @@ type Reader struct {
 	Request
 	Group *cloudwatch.Group
 	Out   io.Writer
+	// Omitted is called for an instance that has older lines than those that are shown.
+	Omitted func(instance string, shown int)
 
 	last map[string][]cloudwatch.Line // by instance: those that it has shown with the newest time
 }
@@ -70,13 +72,17 @@ func (r *Reader) read(ctx context.Context, id string) ([]cloudwatch.Line, error)
 	if len(shown) > 0 {
 		since, limit = shown[0].At, mostNewLines
 	}
-	lines, err := r.Group.Log(ctx, id, since, limit, func(l *cloudwatch.Line) bool {
+	lines, err := r.Group.Log(ctx, id, since, limit+1, func(l *cloudwatch.Line) bool {
 		l.Fields["instance"] = id
 		level, unknown := zerolog.ParseLevel(fmt.Sprint(l.Fields["level"]))
 		return unknown != nil || level >= r.Level
 	})
 	if len(lines) == 0 {
 		return nil, err
+	}
+	if len(lines) > limit {
+		lines = lines[1:]
+		r.Omitted(id, limit)
 	}
 	if r.last == nil {
 		r.last = map[string][]cloudwatch.Line{}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
@@ -15,17 +16,27 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 )
 
+// Cut ends the text of [Journal] and [Console] if older lines are omitted.
+const Cut = "--- cut ---\n"
+
 // journal prints the end of the installation's output and of the service's journal, within the 24,000
-// characters that Systems Manager returns.
+// characters that Systems Manager returns. It reads one line more than it shows.
 const journal = `echo '--- the installation ---'
 tail -n 30 /var/log/cloud-init-output.log | tail -c 5000
 echo '--- the service ---'
-journalctl --no-pager --quiet --utc --output short-iso --lines %d --unit 'etcd-appliance*' | cut -c 1-600 | tail -c 18000`
+all=$(journalctl --no-pager --quiet --utc --output short-iso --lines $((%[1]d + 1)) --unit 'etcd-appliance*'%[2]s | cut -c 1-600)
+shown=$(printf '%%s\n' "$all" | tail -n %[1]d | tail -c 18000)
+printf '%%s\n' "$shown"
+[ "$shown" = "$all" ] || printf -- '%[3]s'`
 
-// Journal returns what a running instance has logged on its disk.
-func Journal(ctx context.Context, shell relay.Shell, id string, lines int) (string, error) {
+// Journal returns what a running instance has logged on its disk. A zero time is no limit.
+func Journal(ctx context.Context, shell relay.Shell, id string, lines int, since time.Time) (string, error) {
 	operator.WaitsFor(ctx, id+" to respond through Systems Manager")
-	return shell(ctx, id, fmt.Sprintf(journal, lines))
+	filter := ""
+	if !since.IsZero() { // after --lines, so that these are the last lines
+		filter = fmt.Sprintf(` | awk 'substr($0, 1, 19) >= "%s" && /^[0-9]/ { on = 1 } on'`, since.UTC().Format("2006-01-02T15:04:05"))
+	}
+	return shell(ctx, id, fmt.Sprintf(journal, lines, filter, Cut))
 }
 
 // Console returns the last lines on the serial console, to which cloud-init copies its output. EC2 keeps
@@ -44,5 +55,8 @@ func Console(ctx context.Context, id string, lines int) (string, error) {
 		err = errors.New("EC2 has none yet")
 	}
 	all := slices.Collect(strings.Lines(strings.ReplaceAll(string(text), "\r", "")))
-	return strings.Join(all[max(0, len(all)-lines):], ""), err
+	if len(all) > lines {
+		all = append(all[len(all)-lines:], Cut)
+	}
+	return strings.Join(all, ""), err
 }

@@ -17,8 +17,10 @@ func WriteTimes(dir string) (median, most time.Duration, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	defer os.Remove(file.Name())
 	defer file.Close()
+	if err := os.Remove(file.Name()); err != nil { // now, so that it also ends with a killed process
+		return 0, 0, err
+	}
 	times, block := make([]time.Duration, writes), make([]byte, 2048)
 	for i := range times {
 		begun := time.Now()

@@ -22,6 +22,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 )
 
 const (
@@ -84,11 +85,11 @@ type Platform struct{ OS, Arch string }
 // Build builds a release for Linux. Its checksum depends only on the source, the architecture and
 // the version of Go that has built this program.
 func (s *Source) Build(ctx context.Context, arch string, progress func(line string)) (*Archive, error) {
-	work, err := os.MkdirTemp("", "etcd-appliance-build-")
+	work, remove, err := datadir.Scratch("")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(work)
+	defer remove()
 	tool, tree := toolchain{work, Platform{"linux", arch}}, filepath.Join(work, "tree")
 	if err := s.compile(ctx, tool, programs(), tree, progress); err != nil {
 		return nil, cli.WithHint(err, "run the command again, or name a release with --release")

@@ -47,16 +47,18 @@ func (a *Archive) Close() { _ = a.File.Close() }
 // Open returns the release in a file, or at an https:// or s3:// URL.
 func Open(ctx context.Context, location string) (*Archive, error) {
 	a, err := store(func(to io.Writer) error {
-		from, err := read(ctx, location)
-		if err != nil {
+		return archive.WhileMoving(ctx, archive.OperatorStall, func(ctx context.Context, m archive.Movement) error {
+			from, err := read(ctx, location)
+			if err != nil {
+				return err
+			}
+			defer from.Close()
+			n, err := io.Copy(m.Writer(to), io.LimitReader(from, mostBytes+1))
+			if n > mostBytes {
+				return errors.New("it is larger than 1 GiB")
+			}
 			return err
-		}
-		defer from.Close()
-		n, err := io.Copy(to, io.LimitReader(from, mostBytes+1))
-		if n > mostBytes {
-			return errors.New("it is larger than 1 GiB")
-		}
-		return err
+		})
 	})
 	if err != nil {
 		return nil, cli.WithHint(fmt.Errorf("the release %s: %w", location, err),

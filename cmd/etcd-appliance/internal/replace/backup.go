@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/unpack"
@@ -30,6 +31,7 @@ func sameArchive(a, b string) bool {
 type backup struct {
 	host      *host
 	location  string
+	stream    *files.Input // nil unless the location is a pipe
 	hasTarget bool
 	progress  archive.Progress
 
@@ -38,6 +40,9 @@ type backup struct {
 
 // id identifies the backup for [operation.RestoreRequest].
 func (b *backup) id() string {
+	if b.stream != nil {
+		return fmt.Sprintf("%x", b.stream.SHA256)
+	}
 	if info, err := os.Stat(b.location); err == nil {
 		return fmt.Sprint(info.Name(), info.Size(), info.ModTime().UnixNano())
 	}
@@ -45,6 +50,9 @@ func (b *backup) id() string {
 }
 
 func (b *backup) open(ctx context.Context, token string) (none operation.Backup, err error) {
+	if b.stream != nil {
+		return b.unpack(ctx, token, io.NopCloser(io.NewSectionReader(b.stream, 0, b.stream.Size())))
+	}
 	if !operator.IsURL(b.location) {
 		file, err := os.Open(b.location)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -34,6 +35,8 @@ type Command struct {
 	// AbandonSilent is passed on to [operation.Ports].
 	AbandonSilent bool
 	Terminal      *operator.Terminal
+	// Stream is the snapshot of a restore, if its location is a pipe. The restore closes it.
+	Stream *files.Input
 }
 
 // AddFlags adds the flag of both commands.
@@ -56,6 +59,10 @@ func (c *Command) Recover(ctx context.Context) (operation.Outcome, error) {
 func (c *Command) Restore(ctx context.Context, q operation.RestoreRequest, location string) (operation.Outcome, error) {
 	members, _ := operator.MembersTLS(ctx, c.Config) // without them, the members only take longer to stop
 	q.Yes = c.Terminal.Yes
+	if c.Stream != nil {
+		defer c.Stream.Close()
+		location = c.Stream.Name
+	}
 	return c.run(ctx, members, func(ctx context.Context, p operation.Ports, h *host) (operation.Outcome, error) {
 		if location == "" || sameArchive(location, c.Config.Archive) {
 			return operation.Restore(ctx, p, q)
@@ -63,7 +70,7 @@ func (c *Command) Restore(ctx context.Context, q operation.RestoreRequest, locat
 		if q.Kept {
 			return operation.Outcome{}, cli.UsageError(errors.New("--kept restores local data and cannot be combined with a URL"))
 		}
-		b := &backup{host: h, location: location, hasTarget: q.Target != archive.Target{}, progress: p.Person.Progress}
+		b := &backup{host: h, location: location, stream: c.Stream, hasTarget: q.Target != archive.Target{}, progress: p.Person.Progress}
 		q.Backup, q.BackupID = b.open, b.id()
 		q.MayDiffer = q.MayDiffer || operator.IsURL(location) && !b.hasTarget
 		outcome, err := operation.Restore(ctx, p, q)

@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
@@ -17,18 +16,38 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
+// Create opens the output of a snapshot. If that is a stream, all messages go to standard error.
+func Create(ctx context.Context, c *command.Call, name string) (*files.Output, error) {
+	operator.WaitsFor(ctx, "a reader of "+name)
+	defer operator.WaitsFor(ctx, "the archive")
+	out, err := files.Create(ctx, name, c.Command.OutOrStdout())
+	if err == nil && out.IsStream() {
+		c.Out = c.Err
+	}
+	return out, err
+}
+
 // Save builds a snapshot file from the archive that from names, or from the cluster's.
-func Save(ctx context.Context, c *command.Call, from []string, target archive.Target, file string) (*archive.Plan, error) {
+func Save(ctx context.Context, c *command.Call, from []string, target archive.Target, out *files.Output) (*archive.Plan, error) {
 	store, err := c.Archive(ctx, from)
 	if err != nil {
 		return nil, err
 	}
 	target.Live = c.Live(from)
-	build := func(p *archive.Plan) error { return p.Build(ctx, file, operator.Progress(ctx)) }
+	// Each step of a build is a valid database, so only the finished one is written to the output.
+	build := func(p *archive.Plan) error {
+		built, err := p.BuildUnnamed(ctx, out.Dir(), operator.Progress(ctx))
+		if err != nil {
+			return err
+		}
+		defer built.Close()
+		operator.WaitsFor(ctx, fmt.Sprint("the write to ", out))
+		return out.Write(ctx, built.MoveTo)
+	}
 	plan, err := archive.Rebuild(ctx, store, target, build)
 	if endsEarlier(err) && target.Live == nil {
 		// An idle cluster and a dead writer leave the same archive. Only the cluster can tell.
-		if cluster, failed := (&operator.EtcdFlags{Dir: filepath.Dir(file)}).Open(ctx, c.Target); failed != nil {
+		if cluster, failed := (&operator.EtcdFlags{Dir: out.Dir()}).Open(ctx, c.Target); failed != nil {
 			err = fmt.Errorf("%w; cannot check whether the cluster was idle: %s", err, failed.Error())
 		} else {
 			defer cluster.Close()
@@ -39,8 +58,8 @@ func Save(ctx context.Context, c *command.Call, from []string, target archive.Ta
 	switch {
 	case endsEarlier(err):
 		return nil, cli.WithHint(err, "if the cluster was idle since, name it in ETCDCTL_ENDPOINTS; otherwise "+cli.HintOf(operator.ExplainArchive(err)))
-	case errors.Is(err, fs.ErrExist):
-		return nil, cli.WithHint(err, "choose another file")
+	case cli.HintOf(err) != "":
+		return nil, err
 	case err != nil:
 		return nil, operator.ExplainArchive(err)
 	}
@@ -51,7 +70,7 @@ func Save(ctx context.Context, c *command.Call, from []string, target archive.Ta
 	if target.Revision == 0 && target.Time.IsZero() && target.Cluster == "" {
 		warnOfLongerHistory(ctx, c, store, plan)
 	}
-	c.Say(fmt.Sprintf("wrote revision %d of %s UTC to %s", plan.Revision, operator.UTC(plan.Time), file))
+	c.Say(fmt.Sprintf("wrote revision %d of %s UTC to %s", plan.Revision, operator.UTC(plan.Time), out))
 	operator.WarnIncomplete(c.Out, plan)
 	return plan, nil
 }

@@ -2,13 +2,14 @@ package snapshot
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -17,40 +18,89 @@ import (
 // Send restores a snapshot through an instance. It uploads the file, unless the argument is a URL.
 func Send(ctx context.Context, c *command.Call) (err error) {
 	if len(c.Args) > 0 && !operator.IsURL(c.Args[0]) {
-		if c.Args[0], err = upload(ctx, c, c.Args[0]); err != nil {
+		if c.Args[0], err = uploadArgument(ctx, c); err != nil {
 			return err
 		}
 	}
 	return c.Send(ctx, c.Out, c.Line())
 }
 
-// upload stores a file where the instances may read it, and returns its URL. The name is its checksum,
-// so the same file resumes the same restore.
-func upload(ctx context.Context, c *command.Call, path string) (string, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return "", cli.WithHint(err, "name a file on this machine, or its s3:// URL")
+// OpenStream reads the snapshot of a command on an instance, if that is a stream. Otherwise it
+// returns nil. The copy is on the data volume, and disappears with the process.
+func OpenStream(ctx context.Context, c *command.Call) (*files.Input, error) {
+	settings, err := c.Config()
+	if err != nil || len(c.Args) == 0 || !files.IsStream(c.Args[0]) {
+		return nil, err
 	}
-	defer file.Close()
-	if settings, _ := c.Config(); settings.Archive == "" {
-		return "", cli.WithHint(errors.New("the cluster has no archive through which to send the file"),
-			"copy the file to an instance, and run the command there: docs/instance.md")
+	return openArgument(ctx, c, settings.DataDir)
+}
+
+// openArgument reads the snapshot. If that takes standard input, the prompts use the terminal.
+func openArgument(ctx context.Context, c *command.Call, dir string) (*files.Input, error) {
+	name, stdin := c.Args[0], c.In
+	if files.IsStandardInput(name) && !c.DryRun {
+		switch terminal, err := os.Open("/dev/tty"); {
+		case err == nil:
+			c.In = terminal
+		case !c.Yes:
+			return nil, cli.UsageError(cli.WithHint(errors.New("standard input has the snapshot, and there is no terminal for the prompt"), "add --yes or --dry-run"))
+		}
 	}
-	store, err := c.Archive(ctx, nil)
+	operator.WaitsFor(ctx, "the end of the snapshot")
+	in, err := files.Open(ctx, name, stdin, dir)
+	if errors.Is(err, fs.ErrNotExist) && !files.IsStream(name) {
+		err = cli.WithHint(err, "name a file on this machine, its s3:// URL, or - for standard input")
+	}
+	return in, err
+}
+
+// uploadArgument stores the snapshot where the instances may read it, and returns its URL. The name is
+// its checksum, so the same data resumes the same restore.
+func uploadArgument(ctx context.Context, c *command.Call) (string, error) {
+	store, err := transit(ctx, c, "copy the file to an instance, and run the command there: docs/instance.md")
 	if err != nil {
 		return "", err
 	}
-	operator.WaitsFor(ctx, "the upload of "+path)
-	sum := sha256.New()
-	size, err := io.Copy(sum, file)
+	in, err := openArgument(ctx, c, os.TempDir())
 	if err != nil {
 		return "", err
 	}
-	name := archive.UploadName(sum.Sum(nil))
+	defer in.Close()
+	name := archive.UploadName(in.SHA256)
 	url := operator.URL(store) + "/" + name
-	c.Note("uploading %s to %s", path, url)
-	if err := store.Create(ctx, name, io.NewSectionReader(file, 0, size)); err != nil && !errors.Is(err, archive.ErrExists) {
-		return "", operator.ExplainArchive(fmt.Errorf("upload %s: %w", path, err))
+	c.Note("uploading %s to %s", in.Name, url)
+	return url, upload(ctx, store, name, in.Name, in.SectionReader)
+}
+
+// transit opens the archive, through which snapshots travel between this machine and the instances.
+func transit(ctx context.Context, c *command.Call, otherwise string) (*archive.Bucket, error) {
+	if settings, _ := c.Config(); settings.Archive == "" {
+		return nil, cli.WithHint(errors.New("the cluster has no archive through which to send the file"), otherwise)
 	}
-	return url, nil
+	return c.Archive(ctx, nil)
+}
+
+// upload takes as long as it must, because the link of an operator can be slow.
+func upload(ctx context.Context, store *archive.Bucket, name, what string, content *io.SectionReader) error {
+	patient := *store
+	patient.Stall = archive.OperatorStall
+	shown := &shownContent{SectionReader: content, progress: operator.Progress(ctx)}
+	switch err := patient.Create(ctx, name, shown); {
+	case errors.Is(err, archive.ErrStalled):
+		return cli.WithHint(fmt.Errorf("upload %s: %w", what, err), "check the connection to S3, and run the command again")
+	case err != nil && !errors.Is(err, archive.ErrExists):
+		return operator.ExplainArchive(fmt.Errorf("upload %s: %w", what, err))
+	}
+	return nil
+}
+
+// shownContent shows how far an upload has come.
+type shownContent struct {
+	*io.SectionReader
+	progress archive.Progress
+}
+
+func (s *shownContent) ReadAt(p []byte, at int64) (int, error) {
+	s.progress("upload the snapshot", at, s.Size())
+	return s.SectionReader.ReadAt(p, at)
 }

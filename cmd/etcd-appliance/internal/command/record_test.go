@@ -1,0 +1,31 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+func TestRecord_TellsInterruptionFromFailure(t *testing.T) {
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, c := range []struct {
+		ctx  context.Context
+		err  error
+		want string
+	}{
+		{interrupted, cli.WithHint(lifecycle.ErrAWSContinues, "resume"), "interrupted: update (AWS continues)"},
+		{interrupted, errors.New("interrupted: the daemons continue"), "interrupted: update"},
+		{interrupted, operator.ErrCanceled, "canceled: update"},
+		{interrupted, nil, "ended: update"},
+		{t.Context(), errors.New("rolled back"), "failed: update"},
+	} {
+		if got := endOf(c.ctx, c.err, "update"); got != c.want {
+			t.Errorf("%v: got %q, want %q", c.err, got, c.want)
+		}
+	}
+}
