@@ -15,9 +15,11 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/roll"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -166,6 +168,11 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 		}
 		defer end()
 	}
+	if call.Observer != nil && c.LogGroup == "" {
+		if o.Daemons, err = daemonsThroughInstance(ctx, call); err != nil {
+			return err
+		}
+	}
 	if call.Query != "" {
 		return roll.Respond(ctx, &o, out, call.Query)
 	}
@@ -205,6 +212,19 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 	}
 	fmt.Fprintf(out, "Every instance of %s runs etcd %s, and the cluster is healthy. The upgrade took %s.\n", c.Group, f.to, time.Since(begun).Round(time.Second))
 	return nil
+}
+
+// daemonsThroughInstance reads the statuses as replace does, for a cluster without CloudWatch.
+func daemonsThroughInstance(ctx context.Context, call *command.Call) (func(context.Context) []status.Status, error) {
+	observer, err := call.Observe(ctx)
+	return func(ctx context.Context) (list []status.Status) {
+		if v, err := look.Survey(call.Target).Through(ctx, observer); err == nil {
+			for _, s := range v.Statuses() {
+				list = append(list, *s)
+			}
+		}
+		return list
+	}, err
 }
 
 // plan says what a roll does, because it restarts servers or terminates instances.

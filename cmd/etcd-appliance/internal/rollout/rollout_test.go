@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -44,6 +45,23 @@ func TestTakeBack_OnlyWhileNothingHasHappened(t *testing.T) {
 		err := r.TakeBack(t.Context(), "3.6", map[string]string{"version": "3.6"}, func(context.Context) (State, error) { return now, nil })
 		if !errors.Is(err, c.want) || tagged != c.tags {
 			t.Errorf("%s: got %v and tags set: %t, want %v and %t", c.what, err, tagged, c.want, c.tags)
+		}
+	}
+}
+
+func TestRun_SaysWhyDaemonsWaitOnlyWithoutProgress(t *testing.T) {
+	for isStalled, want := range map[bool]int{true: 1, false: 0} {
+		var said []string
+		looks := 0
+		r := Rollout{Timeout: time.Hour, Say: func(line string) { said = append(said, line) }, Daemons: func(context.Context) []status.Status {
+			return []status.Status{{Instance: "i-1", Why: "etcd 3.6 does not know --enable-v2", Etcd: status.Etcd{Changing: true}}}
+		}}
+		err := r.Run(t.Context(), nil, func(context.Context) (Progress, error) {
+			looks++
+			return Progress{Done: looks > 2*looksPerStall, Mark: fmt.Sprint(isStalled || looks%2 == 0)}, nil
+		})
+		if err != nil || len(said) != want {
+			t.Errorf("stalled %t: %q, %v", isStalled, said, err)
 		}
 	}
 }

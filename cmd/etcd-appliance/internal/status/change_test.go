@@ -206,3 +206,22 @@ func TestAdvice_NamesOnlyTheInstanceThatIsMeant(t *testing.T) {
 		}
 	}
 }
+
+// replacing returns the board of a leader whose group terminates i-c, while i-d joins.
+func replacing() *Board {
+	o := leading()
+	o.Group.Instances[2].InGroup, o.Group.Instances[2].Leaving = false, true
+	o.Group.Instances = append(o.Group.Instances, states.Instance{ID: "i-d", State: states.InstanceRunning, InGroup: true, Pending: true, Launched: noon})
+	return boardOf(o, keepsHouse)
+}
+
+func TestChange_IsWorkOnThePageAndRaisesNoAlarm(t *testing.T) {
+	b := replacing()
+	v, text := viewOf(t, b)
+	if v.Verdict.Grade != Busy || v.Verdict.Title != "Replacing" || v.Advice != "" || len(v.Problems) > 0 || len(v.Members) != 4 {
+		t.Error(text)
+	}
+	if vitals := b.Vitals(b.Latest()); vitals.Problems > 0 || vitals.Serving != 1 {
+		t.Errorf("%+v", vitals)
+	}
+}

@@ -90,7 +90,7 @@ func (v *Survey) rows(now time.Time) []row {
 	for i := range v.Members {
 		m := &v.Members[i]
 		r := m.row(now)
-		if step := v.step(m.Instance); step != "" && !m.Ended && m.Alarm == "" && v.clients().Unserved == nil && m.Unhealthy == nil {
+		if step := v.step(m.Instance); step != "" && !m.Ended && (v.IsWorking() || r.Grade == Good) {
 			r.Health, r.Grade = step, Busy
 		}
 		rows = append(rows, r)

@@ -128,7 +128,7 @@ func TestPage_RunsItsScript(t *testing.T) {
 	body := dom(t, board())
 	for _, want := range []string{
 		"<title>Member unknown · releaseetcd</title>", `<h1><span class="name">releaseetcd</span>Member unknown</h1><p>i-d is not in the group.</p>`,
-		"<p>If the machine no longer exists, run <code>etcdctl member remove</code>.</p>", "leader: cluster is healthy", "i-b", "eu-central-1c", "<b>this instance</b>", "3.7.3",
+		"find its ID with <code>etcd-appliance etcdctl --stack releaseetcd member list</code>", "leader: cluster is healthy", "i-b", "eu-central-1c", "<b>this instance</b>", "3.7.3",
 		"! member_unknown: i-d is not in the group", "record that this member is a voter",
 		`class="box current" data-state="LeadingHousekeeping"`, `class="way taken" data-edge="Running LeadingHousekeeping"`,
 		`<code>http://10.0.0.1:2379,<wbr>http://10.0.0.2:2379,<wbr>http://10.0.0.3:2379<wbr></code><button data-copy="">`, "<code>releaseetcd.<wbr>example.<wbr>org", `<b class="warn">expires in 19d23h</b>`, "last transition 0s ago",

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -202,7 +203,7 @@ func (v *Survey) judgeSize() {
 		v.badMembers(false, "%s is a member, but not in service in the group, which wants %d instances: return it to the group, or terminate it while the others are healthy", name, g.Desired)
 	}
 	if len(outside) == 0 {
-		v.during(v.explainsSize(g), false, "the cluster has %d voters, and the group wants %d instances", voters, g.Desired)
+		v.during(v.explainsSize(g), false, "the cluster has %s, and the group wants %d instances", cli.Plural(voters, "voter", "voters"), g.Desired)
 	}
 }
 
