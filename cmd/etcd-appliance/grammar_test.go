@@ -5,12 +5,16 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -79,6 +83,118 @@ func TestGrammar_AllCommands(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// eachCommand runs a test for the words of each command's first example. No cluster exists, so a
+// line that is accepted ends with an error from AWS.
+func eachCommand(t *testing.T, test func(t *testing.T, c *cobra.Command, path, rest []string)) {
+	t.Helper()
+	server, _ := withProfiles(t)
+	server.Start()
+	t.Chdir(t.TempDir())
+	for _, c := range declared(newRootCommand()) {
+		path := strings.Fields(c.CommandPath())[1:]
+		c.InheritedFlags() // adds them to Flags
+		t.Run(strings.Join(path, " "), func(t *testing.T) { test(t, c, path, strings.Fields(laptopLine(c))[len(path):]) })
+	}
+}
+
+func outputOf(t *testing.T, words ...[]string) (code int, text string) {
+	t.Helper()
+	var out bytes.Buffer
+	code = run(t.Context(), slices.Concat(words...), &out, &out)
+	return code, out.String()
+}
+
+// mayBeEmpty are the flags that select no target. A new flag must refuse an empty value, or be listed.
+var mayBeEmpty = strings.Fields(``)
+
+func TestGrammar_RefusesEmptyNames(t *testing.T) {
+	t.Setenv("ETCD_APPLIANCE_STACK", "prod") // the default that an empty name must not select
+	eachCommand(t, func(t *testing.T, c *cobra.Command, path, rest []string) {
+		refuses := func(want string, words ...[]string) {
+			t.Helper()
+			if code, text := outputOf(t, words...); code != cli.ExitUsage || !strings.Contains(text, want) {
+				t.Errorf("%q: got the exit code %d and %q, want a refusal with %q", slices.Concat(words...), code, text, want)
+			}
+		}
+		for _, empty := range []string{"", " "} {
+			c.Flags().VisitAll(func(f *pflag.Flag) {
+				if f.NoOptDefVal == "" && !slices.Contains(mayBeEmpty, f.Name) && !slices.Contains(mayBeEmpty, c.Name()+":"+f.Name) {
+					refuses("--"+f.Name, path, rest, []string{"--" + f.Name, empty})
+				}
+			})
+			if !c.DisableFlagParsing { // an empty key is etcdctl's way to name all keys
+				refuses("argument is empty", path, []string{empty}, rest)
+				refuses("argument is empty", path, rest, []string{empty})
+			}
+			if c.Flags().Lookup("stack") != nil && c.Name() != "create" { // which ignores the variable
+				t.Setenv("ETCD_APPLIANCE_STACK", empty)
+				unnamed := slices.DeleteFunc(slices.Clone(rest), func(word string) bool { return word == "prod" || word == "--stack" })
+				refuses("ETCD_APPLIANCE_STACK is empty", path, unnamed)
+			}
+		}
+	})
+}
+
+func TestGrammar_AFalseSwitchIsNotGiven(t *testing.T) {
+	eachCommand(t, func(t *testing.T, c *cobra.Command, path, rest []string) {
+		if c.Name() == "create" { // it would build a release
+			rest = append(rest, "--release=/none")
+		}
+		wantCode, want := outputOf(t, path, rest)
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() != "bool" || slices.Contains(rest, "--"+f.Name) {
+				return
+			}
+			if code, text := outputOf(t, path, []string{"--" + f.Name + "=false"}, rest); code != wantCode || text != want {
+				t.Errorf("--%s=false: got the exit code %d and %q, want %d and %q", f.Name, code, text, wantCode, want)
+			}
+		})
+		if c.Flags().Lookup("dry-run") == nil {
+			return
+		}
+		if code, text := outputOf(t, path, []string{"--yes", "--json", "--dry-run=false"}, rest); code != cli.ExitUsage {
+			t.Errorf("--json with --dry-run=false: got the exit code %d and %q, want a refusal", code, text)
+		}
+	})
+}
+
+func TestGrammar_HasOneSetOfConnectionFlags(t *testing.T) {
+	all := strings.Fields("trusted-ca-file cacert cert-file cert key-file key tls-server-name authority-key cluster-name client-port config data-dir")
+	eachCommand(t, func(t *testing.T, c *cobra.Command, _, _ []string) {
+		if c.Flags().Lookup("endpoints") == nil && c.Flags().Lookup("cert-file") == nil {
+			return
+		}
+		for _, name := range all {
+			if c.Flags().Lookup(name) == nil {
+				t.Errorf("it connects to members, and lacks --%s", name)
+			}
+		}
+		if err := c.Flags().Parse([]string{"--cacert=a.pem"}); err != nil || c.Flags().Lookup("trusted-ca-file").Value.String() != "a.pem" {
+			t.Errorf("--cacert does not set --trusted-ca-file: %v", err)
+		}
+	})
+}
+
+// A command cannot prompt without naming its target, or succeed after a no, if only the terminal that
+// package command has given it reads answers.
+func TestGrammar_OnlyTheTerminalPrompts(t *testing.T) {
+	prompts := regexp.MustCompile(`y/N|PromptEnd|Terminal\{[^}]*In:|os\.Stdin|InOrStdin`)
+	allowed := regexp.MustCompile(`^internal/(command/|operator/(confirm|records)\.go)`)
+	err := filepath.WalkDir(".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || allowed.MatchString(name) {
+			return err
+		}
+		text, err := os.ReadFile(name)
+		if found := prompts.Find(text); found != nil {
+			t.Errorf("%s has %q: prompt with the Confirm of its call", name, found)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

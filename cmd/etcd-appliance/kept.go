@@ -39,7 +39,7 @@ a copy. Otherwise it keeps the data, and reports data_kept until you delete it.`
 	for _, mark := range []cli.Mark{cli.LocalFile, cli.NamesCluster, cli.NeedsNoAWS} {
 		mark.Set(cmd.PersistentFlags(), "data-dir")
 	}
-	cmd.AddCommand(newKeptListCommand(&k), newKeptDiffCommand(&k), newKeptDeleteCommand(&k))
+	cmd.AddCommand(newKeptListCommand(&k), newKeptDiffCommand(&k, cmd.PersistentFlags()), newKeptDeleteCommand(&k))
 	return cmd
 }
 

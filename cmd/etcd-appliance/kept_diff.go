@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
@@ -36,7 +37,7 @@ type keptDiff struct {
 	differences strings.Builder   // their lines, which follow the writes
 }
 
-func newKeptDiffCommand(k *keptData) *cobra.Command {
+func newKeptDiffCommand(k *keptData, inherited *pflag.FlagSet) *cobra.Command {
 	d := keptDiff{keptData: k}
 	cmd := &cobra.Command{
 		Use:   "diff [CLUSTER] NAME|DIRECTORY",
@@ -65,6 +66,7 @@ fields, one "differs" line per other key, and a summary line.`,
 		operator.WaitsFor(ctx, "the comparison")
 		return d.run(ctx, c.Args[0])
 	})
+	cmd.Flags().AddFlagSet(inherited) // its --data-dir is also that of the connection
 	d.etcd.Add(cmd.Flags())
 	cmd.Flags().IntVar(&d.limit, "limit", 100, "maximum number of keys to show; -1 for all, the default with --json")
 	return cmd

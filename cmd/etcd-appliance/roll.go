@@ -81,20 +81,12 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.replace, "replace", false, "replace the instances instead of upgrading in place")
 	cli.Public.Set(flags, "to")
 	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
-	config.AddSettings(flags, []config.Usage{
+	operator.AddConnection(flags, []config.Usage{
 		{"group", "auto-scaling group name (default: this instance's)"},
 		{"hosted-zone", "name of the hosted zone with the cluster's DNS records"},
 		{"bucket", "S3 bucket for the claim (default: the hosted zone)"},
-		{"cluster-name", "cluster name in DNS (default: the group name)"},
-		{"client-port", "etcd client port"},
 		{"peer-port", "etcd peer port"},
 		{"address", "address that the members use: private or public"},
-		{"authority-key", "KMS key that signs the cluster's certificates"},
-		{"cert-file", "client certificate"},
-		{"key-file", "private key for --cert-file"},
-		{"trusted-ca-file", "CA bundle for verifying the members (default: no TLS)"},
-		{"tls-server-name", "name to verify in server certificates"},
-		{"config", "the daemon's configuration file"},
 	}...)
 	operator.AddNameserver(flags, &f.nameserver)
 }

@@ -36,7 +36,7 @@ func (m Mark) IsOn(f *pflag.Flag) bool { return f.Annotations[string(m)] != nil 
 // Given returns the name of a flag with the mark that is on the command line, or an empty string.
 func (m Mark) Given(flags *pflag.FlagSet) (name string) {
 	flags.Visit(func(f *pflag.Flag) {
-		if name == "" && m.IsOn(f) {
+		if name == "" && f.Changed && m.IsOn(f) {
 			name = f.Name
 		}
 	})

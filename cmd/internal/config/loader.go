@@ -49,8 +49,25 @@ func AddSettings(flags *pflag.FlagSet, settings ...Usage) {
 				mark.Set(flags, f.Name)
 			}
 		}
+		if name := etcdctlNames[f.Name]; name != "" {
+			flags.VarPF(alias{flags, f}, name, "", f.Usage).Hidden = true
+			cli.StaysHere.Set(flags, name) // it has set the other flag
+		}
 	}
 }
+
+// etcdctlNames are etcdctl's flags for settings. They work wherever the settings do.
+var etcdctlNames = map[string]string{"trusted-ca-file": "cacert", "cert-file": "cert", "key-file": "key"}
+
+// alias is the value of a second name for a flag.
+type alias struct {
+	flags *pflag.FlagSet
+	of    *pflag.Flag
+}
+
+func (a alias) Set(text string) error { return a.flags.Set(a.of.Name, text) }
+func (a alias) String() string        { return a.of.Value.String() }
+func (a alias) Type() string          { return "string" }
 
 // Read returns the settings of the daemon as they are written, whether or not it can run with them. If the environment file cannot be read,
 // it returns the other settings and the error.

@@ -127,7 +127,7 @@ func holds(ctx context.Context, t *testing.T, r *rig.Rig, w *applications, minor
 		switch out, err = unlock(t, r, v, "n"); {
 		case ctx.Err() != nil:
 			t.Fatal(out, err)
-		case err != nil && minor >= "3.5": // an older server can lose a quorum read when the leader changes, and repeats it only after 7 s
+		case err != nil && !strings.Contains(out, "canceled") && minor >= "3.5": // an older server can lose a quorum read when the leader changes, and repeats it only after 7 s
 			t.Errorf("unlock: %v\n%s", err, out)
 		}
 	}

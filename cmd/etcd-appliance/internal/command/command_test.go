@@ -35,7 +35,7 @@ func TestSend_OmitsSecretsAndLocalFiles(t *testing.T) {
 		{typed: "--stack prod --instance i-a --profile p --prefix a,b --prefix c --at 10m --yes", sent: "revert --at=10m --prefix=a,b --prefix=c"},
 		{typed: "--json --dry-run -- -name", sent: "revert --dry-run -- -name"},
 		{typed: "--user root:secret", sent: "revert --user=root", refusal: "password"},
-		{typed: "--key key.pem", sent: "revert --key=key.pem", refusal: "--key names a file"},
+		{typed: "--key key.pem", sent: "revert --key-file=key.pem", refusal: "--key-file names a file"},
 		{typed: strings.Repeat("'", 9000), sent: "revert " + strings.Repeat("'", 9000), refusal: "longer than"},
 	} {
 		call := call(t, Spec{Credentials: Instance, Changes: NoPrompt}, c.typed)

@@ -13,6 +13,7 @@ import (
 	alarms "github.com/aws/aws-sdk-go-v2/service/cloudwatch/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 )
 
@@ -53,7 +54,7 @@ func (d *Drill) refresh(ctx context.Context) error {
 	}
 	in := &autoscaling.DescribeInstanceRefreshesInput{AutoScalingGroupName: &d.Config.Group, InstanceRefreshIds: []string{*started.InstanceRefreshId}}
 	var failed error
-	err = until(ctx, lookEvery, func() error {
+	err = wait.For(ctx, lookEvery, func() error {
 		out, err := groups.DescribeInstanceRefreshes(ctx, in)
 		if err != nil || len(out.InstanceRefreshes) == 0 {
 			return errors.Join(errors.New("the instance refresh is not listed"), err)

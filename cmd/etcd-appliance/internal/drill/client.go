@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/writelog"
 )
@@ -79,7 +80,7 @@ func (c *client) write(ctx context.Context, etcd *clientv3.Client) {
 	attempt := clientv3.WithRequireLeader(context.WithoutCancel(ctx))
 	for {
 		key := c.key(c.log.Progress().Acked)
-		if c.log.Put(attempt, etcd, writeTimeout, key, key) != nil || sleep(ctx, writePause) != nil {
+		if c.log.Put(attempt, etcd, writeTimeout, key, key) != nil || wait.Sleep(ctx, writePause) != nil {
 			return
 		}
 	}
@@ -89,7 +90,7 @@ func (c *client) write(ctx context.Context, etcd *clientv3.Client) {
 func (c *client) awaitWrite(ctx context.Context) error {
 	c.resume()
 	before := c.log.Progress().Acked
-	return until(ctx, writePause, func() error {
+	return wait.For(ctx, writePause, func() error {
 		if p := c.log.Progress(); p.Acked == before {
 			return errors.Join(fmt.Errorf("no write through %s is acknowledged", c.url), p.Err)
 		}
@@ -138,26 +139,4 @@ func (c *client) do(ctx context.Context, member string, ops ...clientv3.Op) (out
 		return err
 	})
 	return out, err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
-}
-
-// until waits for a condition. When ctx ends, it returns what was missing last.
-func until(ctx context.Context, pause time.Duration, missing func() error) error {
-	for {
-		err := missing()
-		if err == nil {
-			return nil
-		}
-		if ended := sleep(ctx, pause); ended != nil {
-			return fmt.Errorf("%w (%w)", err, ended)
-		}
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
@@ -146,7 +147,7 @@ func (d *Drill) Program() []acts.Act {
 	}
 	if d.TotalLoss {
 		program = append(program, d.loseAll(), act("wait for the alarm", func(ctx context.Context) error {
-			return until(ctx, lookEvery, func() error { return d.checkAlarm(ctx, true) })
+			return wait.For(ctx, lookEvery, func() error { return d.checkAlarm(ctx, true) })
 		}))
 	}
 	if d.Survey != nil {
@@ -203,7 +204,7 @@ func (d *Drill) revert(ctx context.Context) error {
 		return err
 	}
 	before := time.Now().Add(margin)
-	if err := errors.Join(sleep(ctx, 2*margin), d.client.deleteKeys(ctx, d.member()), d.archived(ctx)); err != nil {
+	if err := errors.Join(wait.Sleep(ctx, 2*margin), d.client.deleteKeys(ctx, d.member()), d.archived(ctx)); err != nil {
 		return err
 	}
 	return d.Revert(ctx, d.client.prefix, before)
@@ -223,7 +224,7 @@ func (d *Drill) archived(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return until(ctx, lookEvery, func() error {
+	return wait.For(ctx, lookEvery, func() error {
 		plan, err := archive.NewPlan(ctx, d.Archive, archive.Target{Cluster: archive.ClusterID(now.Header.GetClusterId())})
 		if err == nil && plan.Revision < now.Header.GetRevision() {
 			return fmt.Errorf("the archive ends at revision %d, and the cluster at %d", plan.Revision, now.Header.GetRevision())
@@ -256,7 +257,7 @@ func (d *Drill) loseAll() acts.Act {
 }
 
 func (d *Drill) awaitVerdict(ctx context.Context) error {
-	return until(ctx, lookEvery, func() error {
+	return wait.For(ctx, lookEvery, func() error {
 		v, err := d.Survey(ctx)
 		if err == nil && !v.Healthy {
 			return errors.New(v.Verdict.Title + ". " + v.Verdict.Cause)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/smithy-go"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
@@ -22,7 +23,7 @@ func (d *Drill) showProgress() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var showing sync.WaitGroup
 	showing.Go(func() {
-		for shown, at := 0, time.Now(); sleep(ctx, 200*time.Millisecond) == nil; {
+		for shown, at := 0, time.Now(); wait.Sleep(ctx, 200*time.Millisecond) == nil; {
 			all := d.play.Outcomes()
 			for ; shown < len(all) && !all[shown].Begun.IsZero(); shown, at = shown+1, time.Now() {
 				fmt.Fprintf(d.Out, "act %d of %d: %s\n", shown+1, len(all), all[shown].Title)

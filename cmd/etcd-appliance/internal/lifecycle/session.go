@@ -19,6 +19,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -92,13 +93,14 @@ var ErrAWSContinues = errors.New("interrupted")
 // await calls poll until it reports the end.
 func (s *Session) await(ctx context.Context, poll func(context.Context) (done bool, err error)) error {
 	const resume = "AWS continues; run the same command again to resume"
-	for responded, told := time.Now(), (time.Time{}); ; {
+	responded, told := time.Now(), time.Time{}
+	err := wait.Loop{Pause: s.pause}.Until(ctx, func(ctx context.Context) (wait.Progress, error) {
 		bounded, cancel := context.WithTimeout(ctx, time.Minute)
 		done, err := poll(bounded)
 		cancel()
 		switch {
 		case done:
-			return err
+			return wait.Progress{Done: true}, err
 		case err == nil:
 			responded = time.Now()
 		case errors.Is(err, awsclient.ErrCredentials) && !errors.Is(err, awsclient.ErrMFA) && time.Since(responded) < renewal:
@@ -107,14 +109,14 @@ func (s *Session) await(ctx context.Context, poll func(context.Context) (done bo
 				told = responded
 			}
 		case time.Since(responded) > outage || isDenied(err) || errors.Is(err, awsclient.ErrCredentials):
-			return cli.WithHint(err, resume)
+			return wait.Progress{}, cli.WithHint(err, resume)
 		}
-		select {
-		case <-ctx.Done():
-			return cli.WithHint(ErrAWSContinues, resume)
-		case <-time.After(s.pause):
-		}
+		return wait.Progress{}, nil
+	})
+	if err != nil && ctx.Err() != nil {
+		return cli.WithHint(ErrAWSContinues, resume)
 	}
+	return err
 }
 
 // hasCode reports whether AWS has responded with one of the error codes.

@@ -19,41 +19,36 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
-// EtcdFlags are the flags for connections to any cluster. The names and variables of etcdctl work too.
+// EtcdFlags are [Flags] for a command that works with any etcd, also one without daemons. Such a
+// cluster can have passwords.
 type EtcdFlags struct {
-	endpoints endpoints
-	files     tlsfiles.Files
-	name      string // in the certificates of all members; empty: each has the address of its member
-	user      string
-	Dir       string // for temporary files
-	dirFlag   *pflag.Flag
+	Flags
+	user string
+	Dir  string         // for temporary files
+	all  *pflag.FlagSet // nil for a command without these flags
 
 	// NoLocal excludes a server that merely listens on this host.
 	NoLocal bool
 }
 
+// given returns the value of a flag that is on the command line.
+func (e *EtcdFlags) given(name string) string {
+	if e.all == nil || !e.all.Changed(name) {
+		return ""
+	}
+	return e.all.Lookup(name).Value.String()
+}
+
+func (e *EtcdFlags) files() tlsfiles.Files {
+	return tlsfiles.Files{CA: e.given("trusted-ca-file"), Cert: e.given("cert-file"), Key: e.given("key-file")}
+}
+
 // Add adds the flags to a command's flag set.
 func (e *EtcdFlags) Add(flags *pflag.FlagSet) {
-	e.endpoints.add(flags)
-	for _, f := range []struct {
-		value                  *string
-		name, ofEtcdctl, usage string
-	}{
-		{&e.files.CA, "trusted-ca-file", "cacert", "`file` with the CA bundle for verifying the members"},
-		{&e.files.Cert, "cert-file", "cert", "`file` with the client certificate"},
-		{&e.files.Key, "key-file", "key", "`file` with its private key"},
-	} {
-		flags.StringVar(f.value, f.name, "", f.usage)
-		flags.StringVar(f.value, f.ofEtcdctl, "", f.usage)
-		_ = flags.MarkHidden(f.ofEtcdctl) // the flag exists
-		cli.Manual.Set(flags, f.name)
-		cli.LocalFile.Set(flags, f.name, f.ofEtcdctl)
-	}
-	flags.StringVar(&e.name, "tls-server-name", "", "name to verify in server certificates")
-	_ = flags.MarkHidden("tls-server-name") // for the daemon
+	e.all = flags
+	e.Flags.Add(flags)
 	flags.StringVar(&e.user, "user", "", "`USER:PASSWORD` if authentication is enabled; the default password is ETCDCTL_PASSWORD")
 	flags.StringVar(&e.Dir, "spool-dir", "/var/tmp", "`directory` for temporary files, with space for the database; on a member, the default is its data directory")
-	e.dirFlag = flags.Lookup("spool-dir")
 	cli.Manual.Set(flags, "user", "spool-dir")
 	cli.Secret.Set(flags, "user")
 	cli.LocalFile.Set(flags, "spool-dir")
@@ -114,7 +109,7 @@ func (e *EtcdFlags) Open(ctx context.Context, t *Target) (*Cluster, error) {
 // find returns how to connect to the cluster. For this instance's cluster, own is the cluster ID.
 func (e *EtcdFlags) find(ctx context.Context, t *Target) (to etcdclient.Config, own uint64, err error) {
 	to.Dir = e.Dir
-	files := e.files
+	files := e.files()
 	if t.Stack != nil {
 		if files, err = e.connectStack(ctx, t, &to); err != nil {
 			return to, 0, err
@@ -139,7 +134,7 @@ func (e *EtcdFlags) find(ctx context.Context, t *Target) (to etcdclient.Config, 
 		to.User, to.Password = etcdctlUser()
 	}
 	if files != (tlsfiles.Files{}) {
-		if to.TLS, err = clientTLS(files, e.name); err != nil {
+		if to.TLS, err = clientTLS(files, e.given("tls-server-name")); err != nil {
 			return to, 0, cli.UsageError(cli.WithHint(err, "check --trusted-ca-file, --cert-file and --key-file, or ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY"))
 		}
 	}
@@ -156,7 +151,7 @@ func (e *EtcdFlags) find(ctx context.Context, t *Target) (to etcdclient.Config, 
 // key signs a certificate: the variables of etcdctl may be for another cluster.
 func (e *EtcdFlags) connectStack(ctx context.Context, t *Target, to *etcdclient.Config) (files tlsfiles.Files, err error) {
 	c, err := t.Config()
-	if files = e.files; !c.HasAuthority() {
+	if files = e.files(); !c.HasAuthority() {
 		files = cmp.Or(files, etcdctlFiles())
 	}
 	c.TLS.Clients.CA = cmp.Or(c.TLS.Clients.CA, files.CA)
@@ -193,18 +188,18 @@ func (e *EtcdFlags) connectHere(t *Target, to *etcdclient.Config) (cluster uint6
 	if err != nil {
 		return 0, err
 	}
-	if e.dirFlag != nil && !e.dirFlag.Changed && unix.Access(c.DataDir, unix.W_OK) == nil {
+	if e.all != nil && !e.all.Changed("spool-dir") && unix.Access(c.DataDir, unix.W_OK) == nil {
 		e.Dir, to.Dir = c.DataDir, c.DataDir // the root volume is small, and not encrypted
 	}
 	m, err := memberHere(&c)
 	if err != nil && !e.NoLocal {
-		c.TLS.Clients.CA = cmp.Or(e.files.CA, c.TLS.Clients.CA)
+		c.TLS.Clients.CA = cmp.Or(e.files().CA, c.TLS.Clients.CA)
 		m, err = orLocal(&c, err)
 	}
 	if err != nil {
 		return 0, err
 	}
-	return m.cluster, m.connect(&c, to, e.files == (tlsfiles.Files{}))
+	return m.cluster, m.connect(&c, to, e.files() == (tlsfiles.Files{}))
 }
 
 func (m member) connect(c *config.Config, to *etcdclient.Config, ownFiles bool) (err error) {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,20 +33,30 @@ type Flags struct {
 	stack     *Stack
 }
 
-// Add adds --endpoints, and settings of the daemon.
+// connectionSettings and --endpoints are the flags of every command that connects to members.
+var connectionSettings = []config.Usage{
+	{"config", "the daemon's configuration file"},
+	{"data-dir", "the daemon's data directory"},
+	{"client-port", "etcd client port"},
+	{"authority-key", "KMS key that signs the cluster's certificates"},
+	{"cluster-name", "cluster name (default: the group name)"},
+	{"cert-file", "client certificate"},
+	{"key-file", "private key for --cert-file"},
+	{"trusted-ca-file", "CA bundle for verifying the members"},
+	{"tls-server-name", "name to verify in server certificates"},
+}
+
+// AddConnection adds the connection flags without --endpoints, and more settings of the daemon. It is
+// for a command that finds all members through their group.
+func AddConnection(flags *pflag.FlagSet, more ...config.Usage) {
+	isOwn := func(s config.Usage) bool { return flags.Lookup(s[0]) != nil }
+	config.AddSettings(flags, slices.DeleteFunc(slices.Concat(more, connectionSettings), isOwn)...)
+}
+
+// Add adds the connection flags, and more settings of the daemon.
 func (f *Flags) Add(flags *pflag.FlagSet, more ...config.Usage) {
 	f.endpoints.add(flags)
-	config.AddSettings(flags, append([]config.Usage{
-		{"config", "the daemon's configuration file"},
-		{"data-dir", "the daemon's data directory"},
-		{"client-port", "etcd client port"},
-		{"authority-key", "KMS key that signs the cluster's certificates"},
-		{"cluster-name", "with --authority-key: cluster name"},
-		{"cert-file", "client certificate"},
-		{"key-file", "private key for --cert-file"},
-		{"trusted-ca-file", "CA bundle for verifying the members"},
-		{"tls-server-name", "name to verify in server certificates"},
-	}, more...)...)
+	AddConnection(flags, more...)
 }
 
 // Config is [Target.Config], with the certificates of etcdctl where nothing else names any.
