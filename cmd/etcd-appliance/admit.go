@@ -67,6 +67,7 @@ It is safe to repeat. It adds what is missing, and keeps the prefixes of earlier
 	command.AddQueryFlag(flags)
 	cli.StaysHere.Set(flags, "dir")
 	cli.Public.Set(flags, "role")
+	cli.Selects.Set(flags, "role")
 	f.members.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
 	_ = cmd.MarkFlagRequired("prefix") // the flag exists
 	cmd.MarkFlagsMutuallyExclusive("role", "dir")

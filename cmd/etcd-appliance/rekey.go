@@ -42,6 +42,7 @@ With --cancel, the same command takes a step back that no member has begun.`,
 	config.AddSetting(flags, "new-key", &newKey, "", config.Optional(config.ParseKey)).Usage = "alias, ARN or ID of the new KMS `key`"
 	flags.BoolVar(&closeOld, "close-old", false, "reject certificates signed by the old key")
 	cli.Public.Set(flags, "new-key")
+	cli.Selects.Set(flags, "new-key")
 	f.Add(flags)
 	return cmd
 }

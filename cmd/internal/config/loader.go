@@ -30,7 +30,7 @@ type Usage [2]string
 var settingMarks = map[cli.Mark][]string{
 	cli.LocalFile:    {"config", "environment-file", "data-dir", "cert-file", "key-file", "trusted-ca-file"},
 	cli.NamesCluster: {"config", "environment-file", "data-dir", "group", "cluster-name", "status-address", "log-group", "join"},
-	cli.Selects:      {"archive", "bucket", "hosted-zone", "authority-key"},
+	cli.Selects:      {"archive", "bucket", "hosted-zone", "authority-key", "active-regions"},
 	cli.NeedsNoAWS:   {"data-dir", "status-address"},
 }
 

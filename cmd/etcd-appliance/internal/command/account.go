@@ -27,8 +27,11 @@ func AddAccountFlags(root *cobra.Command) {
 	cli.Common.Set(flags, accountFlags...)
 	cli.StaysHere.Set(flags, accountFlags...)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		if err := checkAccount(cmd); err != nil {
+			return err
+		}
 		useAccount(cmd)
-		return checkAccount(cmd)
+		return nil
 	}
 }
 
@@ -39,7 +42,7 @@ func checkAccount(cmd *cobra.Command) error {
 	if region := flags.Lookup("region"); region.Changed && !regionName.MatchString(region.Value.String()) {
 		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --region: %q is not a region", region.Value), "use a name such as eu-central-1"))
 	}
-	if profile := flags.Lookup("profile"); profile.Changed && profile.Value.String() == "" { // a forgotten variable would select the default account
+	if profile := flags.Lookup("profile"); profile.Changed && isBlank(profile.Value.String()) { // a forgotten variable would select the default account
 		return cli.UsageError(errors.New("flag --profile is empty"))
 	}
 	return nil

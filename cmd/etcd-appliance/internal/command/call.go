@@ -106,7 +106,7 @@ func (c *Call) parseOwnWords() (isHelp bool, err error) {
 	cmd := c.Command
 	cmd.InheritedFlags() // adds them to Flags
 	own, others := ownWords(cmd.Flags(), c.Args)
-	if err := cmp.Or(cmd.Flags().Parse(own), checkAccount(cmd), checkNames(cmd.Flags(), nil), c.spec.checkSwitches(cmd.Flags())); err != nil {
+	if err := cmp.Or(cmd.Flags().Parse(own), checkAccount(cmd), checkNames(cmd.Flags(), nil), c.spec.checkSwitches(cmd.Flags(), nil)); err != nil {
 		return false, cli.UsageError(err)
 	}
 	if c.Args = others; len(others) == 0 || slices.Equal(others, []string{"-h"}) {

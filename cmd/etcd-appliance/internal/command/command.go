@@ -96,7 +96,7 @@ func (spec *Spec) addArgs(cmd *cobra.Command) {
 			return nil
 		}
 		flags := cmd.Flags()
-		if err := cmp.Or(checkTimes(flags, args), checkNames(flags, args), spec.checkSwitches(flags)); err != nil {
+		if err := cmp.Or(checkTimes(flags, args), checkNames(flags, args), spec.checkSwitches(flags, args)); err != nil {
 			return err
 		}
 		switch _, args = spec.cutName(args); {

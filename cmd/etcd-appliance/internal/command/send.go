@@ -105,7 +105,12 @@ func (c *Call) Send(ctx context.Context, out io.Writer, line []string, instances
 	sent := relay.Command{
 		Args: line, Input: c.Input, Resumes: c.resumes(),
 		By: whoAmI(ctx) + ", through Systems Manager", Instances: instances, Needs: c.Needs,
-		Shell: shell, In: c.In, Out: out, Err: c.Err,
+		Shell: shell, Ask: c.Ask, Out: out, Err: c.Err,
+	}
+	if sent.HasPlan = c.spec.Changes != Nothing && !c.spec.PassesOn; sent.HasPlan { // another program's output is raw
+		var end func()
+		sent.Out, end = c.Receive(out)
+		defer end()
 	}
 	settings, _ := c.Config()                                 // locate has returned its error
 	sent.StatusAddress, _ = operator.StatusAddress(&settings) // without one, the oldest instance is chosen

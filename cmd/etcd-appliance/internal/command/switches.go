@@ -10,11 +10,12 @@ import (
 
 // checkSwitches makes a switch that is given as false the same as one that is not given. Cobra would
 // count --dry-run=false as a conflict, and an earlier release on an instance as a dry run.
-func (spec *Spec) checkSwitches(flags *pflag.FlagSet) error {
+func (spec *Spec) checkSwitches(flags *pflag.FlagSet, args []string) error {
 	is := func(name, value string) bool {
 		return flags.Changed(name) && flags.Lookup(name).Value.String() == value
 	}
-	if is("json", "true") && is("dry-run", "false") && !spec.Lists {
+	_, args = spec.cutName(args)
+	if isListing := spec.Lists && len(args) == 0; is("json", "true") && is("dry-run", "false") && !isListing {
 		return cli.UsageError(cli.WithHint(errors.New("--json is always a dry run, which contradicts --dry-run=false"), "leave out one of them"))
 	}
 	flags.Visit(func(f *pflag.Flag) {

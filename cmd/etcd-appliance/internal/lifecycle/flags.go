@@ -25,6 +25,7 @@ var parameterFlags = []struct{ flag, parameter, usage string }{
 func (r *Request) AddCreateFlags(flags *pflag.FlagSet) {
 	r.addFlags(flags, "(default: built from this program's source)")
 	flags.String("vpc", "", "`ID` of the VPC (default: the subnets', or the default VPC)")
+	cli.Selects.Set(flags, "vpc")
 	flags.StringArrayVar(&r.Tags, "tag", nil, "tag of the stack, as `KEY=VALUE`; repeatable")
 }
 

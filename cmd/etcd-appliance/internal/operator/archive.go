@@ -39,6 +39,7 @@ func CheckURL(cmd *cobra.Command, args []string) error {
 func AddClusterID(flags *pflag.FlagSet, cluster *string) {
 	flags.StringVar(cluster, "cluster-id", "", "cluster `ID`, as shown by archive list")
 	cli.Public.Set(flags, "cluster-id")
+	cli.Selects.Set(flags, "cluster-id")
 }
 
 // CheckArchive checks that a cluster can be archived, and restored. An error has a hint.

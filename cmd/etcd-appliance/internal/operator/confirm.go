@@ -78,11 +78,3 @@ func (p prompt) readName(name string) bool {
 	}
 	return strings.TrimSpace(p.in.Text()) == name
 }
-
-// PromptEnd is [plan.PromptEnd], for package relay.
-const PromptEnd = plan.PromptEnd
-
-// ConfirmUntil is [Terminal.Ask] for package relay.
-func ConfirmUntil(ctx context.Context, in *bufio.Scanner, out io.Writer, question string) bool {
-	return (&Terminal{Out: out, run: answered{answers: in}}).Ask(ctx, question)
-}

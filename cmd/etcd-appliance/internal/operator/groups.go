@@ -70,6 +70,7 @@ func (g Groups) Views() (views []clusterview.Group) {
 func AddAlso(flags *pflag.FlagSet, also *[]string) {
 	flags.StringArrayVar(also, "also", nil, "the cluster's group in another region, as REGION=NAME; repeatable")
 	cli.Common.Set(flags, "also")
+	cli.Selects.Set(flags, "also")
 }
 
 // OpenGroups returns the group of this region, and those of the flag --also. It makes no requests.

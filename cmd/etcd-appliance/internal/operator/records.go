@@ -32,7 +32,7 @@ func (p prompt) readRelayed(question string) bool {
 // terminal's plan, and its other lines go to out. The caller calls end after the last write.
 func (t *Terminal) Receive(out io.Writer) (_ io.Writer, end func()) {
 	hasRecords := false
-	w := &lineWriter{take: func(line string) {
+	w := &lineWriter{take: func(line string) (err error) {
 		switch r, isRecord := plan.Decode([]byte(line)); {
 		case isRecord:
 			hasRecords = true
@@ -40,8 +40,9 @@ func (t *Terminal) Receive(out io.Writer) (_ io.Writer, end func()) {
 		case t.collector != nil && !hasRecords:
 			t.replay(plan.FromOldText(line))
 		default:
-			fmt.Fprint(out, line)
+			_, err = io.WriteString(out, line)
 		}
+		return err
 	}}
 	return w, w.flush
 }
@@ -70,23 +71,26 @@ func QuestionIn(line []byte) (question string, isAsked bool) {
 
 // lineWriter passes on whole lines, each with its line break.
 type lineWriter struct {
-	take func(line string)
+	take func(line string) error
 	rest []byte
 }
 
 func (w *lineWriter) Write(text []byte) (int, error) {
 	w.rest = append(w.rest, text...)
 	whole := bytes.LastIndexByte(w.rest, '\n') + 1
-	for line := range bytes.Lines(w.rest[:whole]) {
-		w.take(string(line))
-	}
+	lines := w.rest[:whole]
 	w.rest = w.rest[whole:]
+	for line := range bytes.Lines(lines) {
+		if err := w.take(string(line)); err != nil {
+			return 0, err
+		}
+	}
 	return len(text), nil
 }
 
 func (w *lineWriter) flush() {
 	if len(w.rest) > 0 {
-		w.take(string(w.rest))
+		_ = w.take(string(w.rest)) // the command has ended
 	}
 	w.rest = nil
 }

@@ -67,7 +67,10 @@ func (t *Terminal) ShowData(d plan.Data) {
 // Collect makes the terminal print no text, because its caller prints the plan as JSON. Whatever else
 // the command prints becomes remarks of the plan.
 func (t *Terminal) Collect() {
-	t.collector = &lineWriter{take: func(line string) { t.Plan.Add(plan.Line{Text: line}) }}
+	t.collector = &lineWriter{take: func(line string) error {
+		t.Plan.Add(plan.Line{Text: line})
+		return nil
+	}}
 	t.Out = t.collector
 }
 

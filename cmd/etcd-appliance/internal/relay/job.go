@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -26,7 +25,6 @@ type job struct {
 	*Command
 	instance string
 	announce bool // the message that it resumes is still to be printed
-	answers  *bufio.Scanner
 
 	out, err  int64  // bytes that were received
 	line      []byte // the end of the output, which is not a whole line
@@ -59,7 +57,7 @@ func (j *job) follow(ctx context.Context, calls string) (int, error) {
 		if err := j.show(r); err != nil {
 			return j.cannotShow(ctx, err)
 		}
-		question, isAsked := bytes.CutSuffix(j.line, []byte(operator.PromptEnd))
+		question, isAsked := operator.QuestionIn(j.line)
 		switch {
 		case j.out < r.out || j.err < r.err:
 		case r.state != "running":
@@ -68,7 +66,7 @@ func (j *job) follow(ctx context.Context, calls string) (int, error) {
 			return 0, j.leave(ctx, errInterrupted)
 		case isAsked && !r.isAnswered:
 			answer := "n"
-			if ctx.Err() == nil && operator.ConfirmUntil(ctx, j.answers, j.Out, string(question)) {
+			if ctx.Err() == nil && j.Ask(ctx, question) {
 				answer = "y"
 			}
 			calls, j.line = call("answer", strconv.FormatInt(j.out, 10), answer), nil

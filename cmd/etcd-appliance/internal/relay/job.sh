@@ -4,6 +4,7 @@
 #   job        the command's directory: named after its words if it resumes, and else random
 #   resumes    true for a long change, which outlives its caller
 #   lease      seconds of the caller's silence after which it counts as gone
+#   relay_records  1 if the caller renders the plan; a release that does not know it sends text
 #   blocks     the limit of each output, in 512 bytes; empty for none
 
 # is_resumable: the command is running, or its result is unread and under 15 minutes old. An older
@@ -25,7 +26,7 @@ locate() {
   if command -v etcd-appliance >/dev/null; then
     program=etcd-appliance
   elif docker exec etcd-appliance etcd-appliance version >/dev/null 2>&1; then
-    program='docker exec --interactive --env SUDO_USER --env job etcd-appliance etcd-appliance'
+    program='docker exec --interactive --env SUDO_USER --env job --env relay_records etcd-appliance etcd-appliance'
   else
     echo 'etcd-appliance is not installed, or its container is not running' >&2
     exit 1
@@ -64,7 +65,7 @@ start() {
     rm -rf "$job" && mkdir "$job" && cd "$job" && touch out err && printf %s "$functions" >functions || exit
     if [ "$4" = - ]; then mkfifo in; else echo "$4" | base64 -d >in; fi || exit
     echo "$1" >run && cd / || exit
-    export job resumes lease blocks HOME="${HOME:-/root}" SUDO_USER="$3"
+    export job relay_records resumes lease blocks HOME="${HOME:-/root}" SUDO_USER="$3"
     exec </dev/null >/dev/null 2>&1
     setsid sh -c '. "$job/functions"; guard "$1"' sh "$1" 9<&- &
     shift 4

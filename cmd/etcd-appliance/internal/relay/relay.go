@@ -4,7 +4,6 @@
 package relay
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -19,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
@@ -46,6 +46,8 @@ type Command struct {
 	Input []byte // its standard input; nil if it reads only the answers to its prompts
 	// Resumes is for a long change. It outlives its caller, and the same words attach to it again.
 	Resumes bool
+	// HasPlan makes it write its plan as records, if its release can. Out must then read those.
+	HasPlan bool
 
 	By            string   // who runs it, for its event
 	Instances     []string // the candidates, the oldest first
@@ -53,7 +55,7 @@ type Command struct {
 	Needs         Needs
 
 	Shell    Shell
-	In       io.Reader
+	Ask      func(ctx context.Context, question string) bool // prompts on this machine
 	Out, Err io.Writer
 
 	dir    string        // for all jobs; the default is on a tmpfs
@@ -79,7 +81,7 @@ func (c *Command) Run(ctx context.Context) (int, error) {
 	} else if err != nil {
 		return 0, err
 	}
-	j := &job{Command: c, instance: chosen.instance, announce: chosen.isResumable, answers: bufio.NewScanner(c.In)}
+	j := &job{Command: c, instance: chosen.instance, announce: chosen.isResumable}
 	if !chosen.isResumable {
 		fmt.Fprintf(c.Err, "running on %s through Systems Manager\n", j.instance)
 	}
@@ -124,6 +126,10 @@ func (c *Command) script(calls string) string {
 	if !c.Resumes {
 		blocks = strconv.Itoa(OutputLimit/512 + 1) // one more shows that the limit is passed
 	}
-	return fmt.Sprintf("job=%s resumes=%t lease=%d blocks=%s functions=%s\neval \"$functions\"\n%s",
-		cli.Quote(c.dir+"/"+c.name), c.Resumes, c.lease/time.Second, blocks, cli.Quote(functions), calls)
+	records := ""
+	if c.HasPlan {
+		records = "1"
+	}
+	return fmt.Sprintf("%s=%s job=%s resumes=%t lease=%d blocks=%s functions=%s\neval \"$functions\"\n%s",
+		plan.Variable, records, cli.Quote(c.dir+"/"+c.name), c.Resumes, c.lease/time.Second, blocks, cli.Quote(functions), calls)
 }
