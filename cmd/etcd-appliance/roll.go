@@ -181,6 +181,15 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 	if err := f.check(ctx, groups, &o); err != nil {
 		return err
 	}
+	if call.DryRun {
+		switch changes, unknown := roll.Changes(ctx, &o); {
+		case unknown != nil:
+			call.Show("Unchecked", "%v", unknown)
+		case !changes:
+			call.Say(fmt.Sprintf("Nothing to change: every instance of %s runs etcd %s.", c.Group, f.to))
+			return nil
+		}
+	}
 	if plan := f.plan(c.Group); call.StopsAt("Upgrades", plan) || !call.Confirm(ctx, "Upgrade "+plan+"?") {
 		return operator.ErrCanceled
 	}

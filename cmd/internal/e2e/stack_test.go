@@ -76,12 +76,22 @@ func TestStack_NameIsEnough(t *testing.T) {
 	expect("history releaseetcd --prefix SECRET-", 0, `SECRET-value`)
 	expect("history /a /b", 78, `"/b" is one key too many`)
 	expect("snapshot save releaseetcd a.db", 0, "wrote revision .* to a.db")
-	for _, change := range []string{
-		"etcdctl del SECRET-other", "replace " + first.ID, "admit app --prefix /app/ --enforce", "allow arn:aws:iam::123456789012:role/app --remove",
-		"roll --to 3.7 --cancel --nameserver " + r.Cloud.DNS(), "drill --nameserver " + r.Cloud.DNS(),
-	} {
-		expect(change+" --yes --json", 0, `"changes": true`)
+	dns := " --nameserver " + r.Cloud.DNS()
+	prompts := map[string]string{ // the first label of each plan
+		"etcdctl del SECRET-other": "Runs", "replace " + first.ID: "Terminates", "admit app --prefix /app/ --enforce": "Enables",
+		"roll --to 3.6" + dns: "Upgrades", "drill" + dns: "Writes",
 	}
+	for change := range prompts {
+		expect(change, 1, `releaseetcd \(account 123456789012, eu-central-1\): [^\n]*\? \[y/N\] (?s:.*)canceled: nothing was changed`)
+	}
+	prompts["allow arn:aws:iam::123456789012:role/app --remove"], prompts["roll --to 3.7 --cancel"+dns] = "Removes", "Sets"
+	for change, label := range prompts {
+		expect(change+" --yes --json", 0, `(?s)warning: --json is a dry run.*"account": "123456789012".*"dry_run": true,\s+"changes": true.*"label": "`+label)
+	}
+	for _, same := range []string{"etcdctl get SECRET-other", "allow arn:aws:iam::123456789012:role/app --user app", "roll --to 3.7" + dns, "unlock"} {
+		expect(same+" --json", 0, `"changes": false`)
+	}
+	expect("revert --prefix SECRET-none --at 1s --json", 0, `"changes": false,\s+"revision": \d+`)
 	expect("etcdctl get SECRET-other", 0, "^SECRET-other\n1\n$")
 	expect("etcdctl auth status", 0, "Status: false")
 	expect("allow --json", 0, `"user":"app"`)
