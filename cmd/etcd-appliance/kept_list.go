@@ -29,7 +29,8 @@ func newKeptListCommand(k *keptData) *cobra.Command {
 		Use:     "list",
 		Short:   "list the kept data on the instances and in the archive",
 		Example: "  etcd-appliance kept list prod",
-	}, command.Spec{Credentials: command.Instance, Lists: true, When: k.needsKept}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {
+		k.target = c.Target
 		items, err := k.list(ctx)
 		list := []listedData{}
 		for _, item := range items {

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/logs"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -110,7 +110,7 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 	for _, id := range silent {
 		c.Note("the daemon of %s has sent no log to %s", id, settings.LogGroup)
 	}
-	for err == nil && f.follow && rollout.Sleep(ctx, 2*time.Second) == nil {
+	for err == nil && f.follow && wait.Sleep(ctx, 2*time.Second) == nil {
 		_, err = r.Print(ctx)
 	}
 	switch {

@@ -178,7 +178,7 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 		}
 		return err
 	}
-	if err := f.check(ctx, groups, &o); err != nil {
+	if err := f.check(ctx, call, groups, &o); err != nil {
 		return err
 	}
 	if call.DryRun {
@@ -240,7 +240,7 @@ func (f *rollFlags) plan(group string) string {
 // check checks the groups before the operator is asked for confirmation. Each must exist. With
 // --replace, none may have a version tag for another version, because on new instances the tag has
 // precedence over the configuration. An upgrade in place sets the tag.
-func (f *rollFlags) check(ctx context.Context, groups operator.Groups, o *roll.Options) error {
+func (f *rollFlags) check(ctx context.Context, call *command.Call, groups operator.Groups, o *roll.Options) error {
 	if !f.to.Known() {
 		return cli.UsageError(cli.WithHint(errors.New("no version specified"), "add it, such as --to 3.7"))
 	}
@@ -263,7 +263,7 @@ func (f *rollFlags) check(ctx context.Context, groups operator.Groups, o *roll.O
 	if f.replace { // the new instances may have other servers
 		return nil
 	}
-	return roll.CheckInstalled(ctx, o)
+	return roll.CheckInstalled(ctx, o, func(what string) { call.Show("Unchecked", "%s", what) })
 }
 
 // locksOf returns a function that reads the upgrade lock and the halt of an upgrade.

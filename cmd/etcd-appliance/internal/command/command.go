@@ -32,7 +32,7 @@ func New(cmd *cobra.Command, spec Spec, run Run) *cobra.Command {
 	spec.addArgs(cmd)
 	cmd.DisableFlagParsing = spec.PassesOn
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c := &Call{Command: cmd, Args: args, spec: spec}
+		c := &Call{Command: cmd, Args: args, Needs: spec.Prefers, spec: spec}
 		return c.explain(c.start(run))
 	}
 	return cmd

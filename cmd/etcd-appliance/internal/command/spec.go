@@ -2,7 +2,11 @@
 // gets its common flags, its target, relaying, its event and its dry run from here.
 package command
 
-import "context"
+import (
+	"context"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+)
 
 // Spec declares a command. The zero value reads the AWS API with the caller's permissions.
 type Spec struct {
@@ -24,6 +28,8 @@ type Spec struct {
 	PassesOn      bool // the words that it does not know are for another program
 	NeedsName     bool // no variable names its cluster, and no hint omits it
 
+	// Prefers chooses among the instances to which it can be sent.
+	Prefers relay.Needs
 	// IfMissing is the hint for a cluster that does not exist; empty for the usual one.
 	IfMissing string
 	// When corrects the declaration for the flags and arguments of a call. The declaration itself

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
@@ -112,10 +113,10 @@ func TakeBack(ctx context.Context, o Options) (running states.MinorVersion, err 
 
 // CheckInstalled returns an error if an instance cannot upgrade in place: it lacks the server, or has
 // a flag that the server rejects. Its daemon would report that only minutes after the tag is set.
-func CheckInstalled(ctx context.Context, o *Options) error {
+func CheckInstalled(ctx context.Context, o *Options, unchecked func(what string)) error {
 	daemons := o.Daemons(ctx)
 	if len(daemons) == 0 {
-		o.say("Unchecked: whether the instances have etcd " + o.To.String() + ", because no daemon's status can be read.")
+		unchecked("whether the instances have etcd " + o.To.String() + ", because no daemon's status can be read")
 	}
 	for i := range daemons {
 		installed := daemons[i].Etcd.Installed
@@ -167,7 +168,7 @@ func (r *roller) prepare(ctx context.Context) error {
 			return fmt.Errorf("cannot observe the cluster: %w", now.incomplete())
 		}
 		r.show(now, "retrying the cluster check: "+now.incomplete().Error())
-		if err := rollout.Sleep(ctx, r.Pause); err != nil {
+		if err := wait.Sleep(ctx, r.Pause); err != nil {
 			return err
 		}
 	}

@@ -291,7 +291,7 @@ func TestCheckInstalled_NamesADroppedFlag(t *testing.T) {
 		o := Options{To: v37, Daemons: func(context.Context) []status.Status {
 			return []status.Status{{Instance: "i-1", Etcd: status.Etcd{Running: c.runs, Installed: []string{"3.7.0"}, Flags: []string{c.flag}}}}
 		}}
-		if err := CheckInstalled(t.Context(), &o); !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := CheckInstalled(t.Context(), &o, func(what string) { t.Error("unchecked:", what) }); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

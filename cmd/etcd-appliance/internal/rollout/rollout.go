@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -28,11 +29,7 @@ type Rollout struct {
 }
 
 // Progress is the result of a look at the cluster.
-type Progress struct {
-	Done    bool
-	Mark    string // differs whenever the change has come further
-	Waiting error  // why it is not done; may be nil
-}
+type Progress = wait.Progress
 
 // Look observes the cluster. An error ends the rollout.
 type Look func(context.Context) (Progress, error)
@@ -50,30 +47,22 @@ func (r *Rollout) Run(ctx context.Context, tags map[string]string, look Look) er
 			return err
 		}
 	}
-	since, mark, stalled := time.Now(), "", 0
-	for n := 1; ; n++ {
-		stalled++
+	looks, stalled, mark := 0, 0, ""
+	return wait.Loop{Pause: r.Pause, Timeout: r.Timeout}.Until(ctx, func(ctx context.Context) (Progress, error) {
 		p, err := look(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case err != nil || p.Done:
-			return err
-		case p.Mark != mark:
-			since, mark, stalled = time.Now(), p.Mark, 0
-		case time.Since(since) > r.Timeout && p.Waiting != nil:
-			return fmt.Errorf("no progress for %s: %w", r.Timeout, p.Waiting)
-		case time.Since(since) > r.Timeout:
-			return fmt.Errorf("no progress for %s", r.Timeout)
+		if err != nil || p.Done || ctx.Err() != nil {
+			return p, err
+		}
+		looks, stalled = looks+1, stalled+1
+		if p.Mark != mark {
+			mark, stalled = p.Mark, 0
 		}
 		operator.WaitsFor(ctx, waitOf(p))
-		if n%looksPerReport == 0 {
+		if looks%looksPerReport == 0 {
 			r.sayReports(ctx, stalled >= looksPerStall)
 		}
-		if err := Sleep(ctx, r.Pause); err != nil {
-			return err
-		}
-	}
+		return p, nil
+	})
 }
 
 func waitOf(p Progress) string {
@@ -150,14 +139,4 @@ func (r *Rollout) TakeBack(ctx context.Context, had string, tags map[string]stri
 		looks++
 		return Progress{Done: looks >= looksToSettle, Mark: fmt.Sprint(looks)}, check(ctx)
 	})
-}
-
-// Sleep waits, unless the context ends.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }

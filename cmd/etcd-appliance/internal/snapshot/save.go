@@ -9,9 +9,9 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -118,7 +118,7 @@ func Current(ctx context.Context, c *command.Call) (none archive.Target, err err
 		if _, err = archive.NewPlan(ctx, store, target); err == nil {
 			return target, nil
 		}
-		if time.Now().After(deadline) || rollout.Sleep(ctx, time.Second) != nil {
+		if time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil {
 			return none, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
@@ -86,7 +87,7 @@ func (r *Replacement) plan(ctx context.Context) cluster.Loss {
 		if v.Remote {
 			p.Unchecked = append(p.Unchecked, "any failure since this status was sent to CloudWatch, "+operator.Ago(v.Here.At))
 		}
-		if !errors.Is(p.Objection, cluster.ErrOutdated) || r.Force || looks == looksPerHeartbeat || rollout.Sleep(ctx, r.Pause) != nil {
+		if !errors.Is(p.Objection, cluster.ErrOutdated) || r.Force || looks == looksPerHeartbeat || wait.Sleep(ctx, r.Pause) != nil {
 			return p
 		}
 	}
