@@ -85,7 +85,7 @@ data, unless you name one with --instance.`,
 	})
 	operator.AddMoment(cmd.Flags(), &at, &target)
 	cmd.Flags().BoolVar(&fromDisk, snapshot.FromDiskFlag, false, "save the data of a member without a quorum, instead of the archive's")
-	cmd.Flags().Bool(snapshot.UploadFlag, false, "upload the snapshot for another machine")
+	cmd.Flags().String(snapshot.UploadFlag, "", "upload the snapshot for another machine")
 	_ = cmd.Flags().MarkHidden(snapshot.UploadFlag) // the flag exists
 	config.AddSettings(cmd.Flags(), config.Usage{"config", "the daemon's configuration file"})
 	cmd.MarkFlagsMutuallyExclusive("at", "revision", snapshot.FromDiskFlag)

@@ -21,7 +21,7 @@ import (
 // The flags with which snapshot save reads a member's disk.
 const (
 	FromDiskFlag = "from-disk"
-	// UploadFlag makes the argument the ID of an upload, which the sender downloads.
+	// UploadFlag has the ID of an upload that replaces the file. The sender downloads it.
 	UploadFlag = "upload"
 )
 
@@ -48,7 +48,7 @@ func SaveMember(ctx context.Context, c *command.Call) error {
 }
 
 func uploadMember(ctx context.Context, c *command.Call) error {
-	id, err := hex.DecodeString(c.Args[0])
+	id, err := hex.DecodeString(c.Flag(UploadFlag))
 	if err != nil {
 		return cli.UsageError(fmt.Errorf("flag --%s: %w", UploadFlag, err))
 	}
@@ -74,8 +74,7 @@ func FetchMember(ctx context.Context, c *command.Call) error {
 	defer out.Close()
 	id := make([]byte, 32) // random, so that no earlier upload is taken for this one
 	_, _ = rand.Read(id)   // it never fails
-	c.Args = []string{hex.EncodeToString(id)}
-	if err := c.Send(ctx, c.Out, c.Line("--"+UploadFlag)); err != nil {
+	if err := c.Send(ctx, c.Out, c.Line("--"+UploadFlag+"="+hex.EncodeToString(id))); err != nil {
 		return err
 	}
 	operator.WaitsFor(ctx, "the download of the snapshot")
