@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -155,9 +156,12 @@ func (l *lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// sharedPort is a warning of every start, twice, unless --listen-client-http-urls is set
-// (embed/config.go Validate). The daemon manages the URLs, so an operator cannot act on it.
-const sharedPort = "Running http and grpc server on single port. This is not recommended for production."
+// startupNotices are warnings of every start with the daemon's defaults, which would bury the real
+// ones (embed/config.go Validate, auth/store.go NewTokenProvider).
+var startupNotices = []string{
+	"Running http and grpc server on single port. This is not recommended for production.",
+	"simple token is not cryptographically signed",
+}
 
 // logLine logs one line of etcd at the level that etcd gave it.
 func (l *lines) logLine(line []byte) {
@@ -180,7 +184,7 @@ func (l *lines) logLine(line []byte) {
 		l.rejected(from, why)
 	}
 	r := rank(level)
-	if msg == sharedPort {
+	if slices.Contains(startupNotices, msg) {
 		level = "info"
 	}
 	if 0 <= r && r < l.least || !l.repeats.passes(levelOf(level), msg) {

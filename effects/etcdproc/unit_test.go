@@ -410,10 +410,16 @@ func TestCommandLine_OfProcessThatHasJustStarted(t *testing.T) {
 	}
 }
 
-func TestTail_SharedPortIsNoWarning(t *testing.T) {
-	var out bytes.Buffer
-	(*lines)(newTail("", zerolog.New(&out))).logLine([]byte(`{"level":"warn","msg":"Running http and grpc server on single port. This is not recommended for production."}`))
-	if !strings.HasPrefix(out.String(), `{"level":"info"`) {
-		t.Errorf("got %s", &out)
+func TestTail_NoticesOfEveryStartAreNoWarnings(t *testing.T) {
+	for msg, want := range map[string]string{
+		"Running http and grpc server on single port. This is not recommended for production.": "info",
+		"simple token is not cryptographically signed":                                         "info",
+		"apply request took too long":                                                          "warn",
+	} {
+		var out bytes.Buffer
+		(*lines)(newTail("", zerolog.New(&out))).logLine([]byte(`{"level":"warn","msg":"` + msg + `"}`))
+		if !strings.HasPrefix(out.String(), `{"level":"`+want) {
+			t.Errorf("got %s, want the level %s", &out, want)
+		}
 	}
 }

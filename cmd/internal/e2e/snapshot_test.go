@@ -44,6 +44,13 @@ func TestSnapshot_FilesAndPipes(t *testing.T) {
 	destroy(ctx, t, r, view.InService()[1:]...)
 	saved := c.printsSnapshot(c.on(left, "snapshot", "save", "--from-disk", "-"))
 	r.Cloud.SetOutage("s3", localcloud.NoOutage)
+	for _, args := range []string{ // as for a laptop
+		"snapshot save --from-disk --upload=0a a.db", "snapshot restore --dry-run " + archiveURL + "/hourly/uploaded/0a",
+	} {
+		if out, err := c.on(left, strings.Fields(args)...).CombinedOutput(); err != nil || !strings.Contains(string(out), "revision") {
+			t.Fatalf("%s: %v\n%s", args, err, out)
+		}
+	}
 	restore := func(input []byte, flags ...string) *exec.Cmd {
 		cmd := c.on(left, append([]string{"snapshot", "restore", "-"}, flags...)...)
 		cmd.Stdin, cmd.SysProcAttr = bytes.NewReader(input), &syscall.SysProcAttr{Setsid: true} // without a terminal

@@ -71,6 +71,7 @@ func (r *Request) isEmpty() bool {
 // what can be a password or a token: variables of other programs, and parts of URLs.
 func (r *Request) PublicWords() (words []string) {
 	add := func(flag, text string) {
+		text = strings.ReplaceAll(text, `"`, "") // the event log would redact the JSON between them
 		words = append(words, "--"+flag, cli.Quote(secretInURL.ReplaceAllString(text, "${1}${3}...${2}")))
 	}
 	for _, text := range r.EtcdArgs {

@@ -50,13 +50,13 @@ func TestCreate_AcceptsBooleanAndJSONFlags(t *testing.T) {
 
 func TestPublicWords_NameTheSettingsWithoutSecrets(t *testing.T) {
 	r := Request{
-		EtcdArgs: []string{"--max-txn-ops=9", "--discovery-password=SECRET"},
+		EtcdArgs: []string{"--max-txn-ops=9", "--discovery-password=SECRET", `--a={"b":1}`},
 		Env:      []string{"ETCD_APPLIANCE_COMPACT_AFTER=2h", "AWS_SECRET_ACCESS_KEY=SECRET", "HTTPS_PROXY="},
 		Set:      []string{"LoadBalancer=on", "Settings=TOKEN=SECRET;HOSTED_ZONE=a", "Source=https://me:SECRET@example.org/a"},
 		Release:  "https://example.org/a?X-Amz-Signature=SECRET", Image: "latest",
 	}
 	got := strings.ReplaceAll(strings.Join(r.PublicWords(), " "), "'", "")
-	const want = "--etcd-arg --max-txn-ops=9 --etcd-arg --discovery-password=... " +
+	const want = "--etcd-arg --max-txn-ops=9 --etcd-arg --discovery-password=... --etcd-arg --a={b:1} " +
 		"--env ETCD_APPLIANCE_COMPACT_AFTER=2h --env AWS_SECRET_ACCESS_KEY=... --env HTTPS_PROXY= " +
 		"--set LoadBalancer=on --set Settings=TOKEN=...;HOSTED_ZONE=a --set Source=https://...@example.org/a " +
 		"--image latest --release https://example.org/a?..."
