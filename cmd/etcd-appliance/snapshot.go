@@ -87,6 +87,7 @@ data, unless you name one with --instance.`,
 	cmd.Flags().BoolVar(&fromDisk, snapshot.FromDiskFlag, false, "save the data of a member without a quorum, instead of the archive's")
 	cmd.Flags().String(snapshot.UploadFlag, "", "upload the snapshot for another machine")
 	_ = cmd.Flags().MarkHidden(snapshot.UploadFlag) // the flag exists
+	cli.Selects.Set(cmd.Flags(), snapshot.UploadFlag)
 	config.AddSettings(cmd.Flags(), config.Usage{"config", "the daemon's configuration file"})
 	cmd.MarkFlagsMutuallyExclusive("at", "revision", snapshot.FromDiskFlag)
 	cmd.MarkFlagsMutuallyExclusive("cluster-id", snapshot.FromDiskFlag)
