@@ -96,6 +96,9 @@ func TestStack_NameIsEnough(t *testing.T) {
 	expect("etcdctl auth status", 0, "Status: false")
 	expect("allow --json", 0, `"user":"app"`)
 	expect("unlock", 0, "The upgrade lock is free")
+	for _, line := range []string{"unlock", "archive verify s3://backups/releaseetcd", "revert s3://backups/releaseetcd --prefix SECRET-none --at 1s"} {
+		expect(line+" --endpoints "+first.Etcd.URL+" --cluster-name releaseetcd --authority-key alias/etcd-releaseetcd", 0, "")
+	}
 	expect("recover", 1, "the cluster has a leader")
 	expect("rekey --new-key alias/none", 1, "alias/none is not found")
 	expect("roll --to 3.7 --yes --nameserver "+r.Cloud.DNS(), 0, "Every instance of releaseetcd runs etcd 3.7")

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -119,7 +120,8 @@ func etcdctlEndpoints() (endpoints, error) {
 	text, isSet := os.LookupEnv("ETCDCTL_ENDPOINTS")
 	list, err := parseEndpoints(text)
 	if err == nil && isSet && len(list) == 0 { // the default, a server on this host, may be another cluster
-		err = config.Refuse("is empty", "unset it, or specify the cluster with --stack, or members with --endpoints")
+		return nil, cli.UsageError(cli.WithHint(errors.New("environment variable ETCDCTL_ENDPOINTS is empty"),
+			"unset it, or specify the cluster with --stack, or members with --endpoints"))
 	}
 	if err != nil {
 		return nil, cli.UsageError(cli.WithHint(fmt.Errorf("environment variable ETCDCTL_ENDPOINTS: %q %w", text, err), cli.HintOf(err)))

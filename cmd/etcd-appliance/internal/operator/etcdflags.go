@@ -126,11 +126,14 @@ func (e *EtcdFlags) find(ctx context.Context, t *Target) (to etcdclient.Config, 
 				return to, 0, err
 			}
 		}
-		if slices.ContainsFunc(named, func(url string) bool { return !strings.HasPrefix(url, "http://") }) {
+		if to.TLS, err = e.configuredTLS(ctx, t); err != nil {
+			return to, 0, err
+		}
+		if to.TLS == nil && slices.ContainsFunc(named, func(url string) bool { return !strings.HasPrefix(url, "http://") }) {
 			others := etcdctlFiles()
 			files = tlsfiles.Files{CA: cmp.Or(files.CA, others.CA), Cert: cmp.Or(files.Cert, others.Cert), Key: cmp.Or(files.Key, others.Key)}
 		}
-		to.Endpoints = named.urls(files != (tlsfiles.Files{}))
+		to.Endpoints = named.urls(to.TLS != nil || files != (tlsfiles.Files{}))
 		to.User, to.Password = etcdctlUser()
 	}
 	if files != (tlsfiles.Files{}) {
@@ -145,6 +148,20 @@ func (e *EtcdFlags) find(ctx context.Context, t *Target) (to etcdclient.Config, 
 		}
 	}
 	return to, own, nil
+}
+
+// configuredTLS returns the certificates of the settings that the command line names, unless it names
+// files. Other settings of this host may be for another cluster than the endpoints.
+func (e *EtcdFlags) configuredTLS(ctx context.Context, t *Target) (*tls.Config, error) {
+	isNamed := e.given("authority-key")+e.given("config")+e.given("environment-file") != ""
+	if !isNamed || e.files() != (tlsfiles.Files{}) {
+		return nil, nil
+	}
+	c, err := t.Config()
+	if err != nil {
+		return nil, err
+	}
+	return ClientTLS(ctx, &c)
 }
 
 // connectStack selects the members of the stack. Unless it returns certificate files, the stack's CA

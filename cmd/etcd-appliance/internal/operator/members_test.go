@@ -86,6 +86,16 @@ func TestFlags_FallsBackToLocalEtcd(t *testing.T) {
 	}
 }
 
+func TestFlags_RefusesAnEmptyVariableInsteadOfLocalEtcd(t *testing.T) {
+	t.Setenv("ETCDCTL_ENDPOINTS", "")
+	l, port := listenLocally(t)
+	defer l.Close()
+	o, c, _ := operatorConfig(t, "", "--data-dir", t.TempDir(), "--client-port", port)
+	if got, err := o.Members(&c); err == nil || !strings.Contains(err.Error(), "ETCDCTL_ENDPOINTS is empty") {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 func listenLocally(t *testing.T) (l net.Listener, port string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -97,14 +97,14 @@ func (r *Replacement) plan(ctx context.Context) cluster.Loss {
 const looksPerHeartbeat = 12
 
 func (r *Replacement) show(p *cluster.Loss, g *Group) {
-	r.Show("Terminates", " %s with its volumes: %s", r.Instance, p.Role)
-	r.Show("Remains", " %s", p.Remains)
-	r.Show("Launches", " a new instance of %s, which gets its data from the cluster", g.Name)
+	r.Show("Terminates", "%s with its volumes: %s", r.Instance, p.Role)
+	r.Show("Remains", "%s", p.Remains)
+	r.Show("Launches", "a new instance of %s, which gets its data from the cluster", g.Name)
 	for _, text := range p.Unchecked {
-		r.Show("Unchecked", " %s", text)
+		r.Show("Unchecked", "%s", text)
 	}
 	if p.Objection != nil && r.Force {
-		r.Show("Warning", " %v", p.Objection)
+		r.Show("Warning", "%v", p.Objection)
 	}
 }
 
