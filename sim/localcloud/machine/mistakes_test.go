@@ -181,7 +181,7 @@ func (s *shop) rollsBack(t *testing.T) {
 func (s *shop) rollsBackVoter(t *testing.T) {
 	s.run(t, "y\n", 78, "must match on all members", "update", s.name, "--env", closedPort)
 	s.unharmed(t, func() {
-		s.run(t, "y\n", 1, `is rolled back and healthy.*ended in UPDATE_ROLLBACK_COMPLETE\n[^\n]*cause: [^\n]*unhealthy`,
+		s.run(t, "y\n", 1, `is rolled back and healthy.*ended in UPDATE_ROLLBACK_COMPLETE\n[^\n]*cause: [^\n]*no healthy response`,
 			"update", s.name, "--env", closedPort, "--force")
 	})
 }
@@ -244,8 +244,14 @@ func (s *shop) losesTwoHosts(t *testing.T) {
 		m.PowerCut()
 		cloud.Do(func(c *awsfake.Cloud) { c.FailHealthCheck(m.ID, 24*time.Hour) })
 	}
-	time.Sleep(2 * time.Minute) // until the last statuses of the dead are outdated
-	s.run(t, "", 1, `automatically`, "status", s.name)
+	for _, after := range []time.Duration{time.Minute, 3 * time.Minute} { // at first, the last statuses of the dead still count
+		time.Sleep(time.Until(cut.Add(after)))
+		out, err := s.command(t.Context(), "status", s.name).CombinedOutput()
+		t.Logf("%s after the power cut at %s:\n$ etcd-appliance status %s\n%s", after, cut.UTC().Format(time.TimeOnly), s.name, out)
+		if text := strings.Join(strings.Fields(string(out)), " "); err == nil || !strings.Contains(text, "UTC the group may terminate them, and automatic recovery follows") {
+			t.Errorf("%v, want a failure that says when the daemons act", err)
+		}
+	}
 	s.until(t, 3*patience, func(v *clusterview.View) error {
 		for _, m := range dead {
 			if i, _ := v.Instance(m.ID); i.Lifecycle != "" {
