@@ -84,7 +84,10 @@ func (s *Session) endProtection(ctx context.Context, k *stack) error {
 		return nil
 	}
 	g, err := s.groupOf(ctx, k)
-	if err != nil {
+	if err != nil || g.tag(protectedTag) == "" {
+		return err
+	}
+	if refresh, err := s.newestRefresh(ctx, g); err != nil || refresh.Status == astypes.InstanceRefreshStatusCancelling {
 		return err
 	}
 	return s.unprotect(ctx, g)

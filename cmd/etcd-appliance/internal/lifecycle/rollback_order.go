@@ -121,11 +121,12 @@ func (r *rollback) look(ctx context.Context, k *stack) (*moment, error) {
 	return m, nil
 }
 
-func (r *rollback) newestRefresh(ctx context.Context, g *group) (newest astypes.InstanceRefresh, err error) {
+// newestRefresh returns a zero refresh if the group has had none.
+func (s *Session) newestRefresh(ctx context.Context, g *group) (newest astypes.InstanceRefresh, err error) {
 	if g == nil {
 		return newest, nil
 	}
-	out, err := autoscaling.NewFromConfig(r.aws).DescribeInstanceRefreshes(ctx, &autoscaling.DescribeInstanceRefreshesInput{
+	out, err := autoscaling.NewFromConfig(s.aws).DescribeInstanceRefreshes(ctx, &autoscaling.DescribeInstanceRefreshesInput{
 		AutoScalingGroupName: g.AutoScalingGroupName, MaxRecords: aws.Int32(1),
 	})
 	if err != nil {

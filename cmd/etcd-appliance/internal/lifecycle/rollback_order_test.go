@@ -174,6 +174,10 @@ func TestRollback_LeavesNoProtectionBehind(t *testing.T) {
 
 	// As after a kill, the protection stays.
 	d.expect(interrupted(func() { d.failing.Store("SetInstanceProtection", awsfake.Error("AccessDenied", "no")) }), "!may still be protected.*interrupted")
+	d.failing.Delete("SetInstanceProtection")
+	if d.must(d.session.endProtection(t.Context(), d.stack())); len(d.group().protected()) != 3 {
+		t.Error("a repeated update ends the protection while the refresh is being canceled")
+	}
 	d.failing.Clear()
 	d.expect(d.typed("--cancel"), "rolled back and healthy")
 	d.expectUnharmed(3)
