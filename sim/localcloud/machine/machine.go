@@ -244,6 +244,7 @@ func (m *Machine) PowerOff() {
 }
 
 // PowerCut kills all processes of the machine. The page cache survives, because it belongs to the host.
+// So does its network stack, which refuses connections unless [Machine.Partition] silences it.
 func (m *Machine) PowerCut() {
 	off, _ := m.switchOff()
 	if off == nil {

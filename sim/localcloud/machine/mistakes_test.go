@@ -241,10 +241,13 @@ func (s *shop) losesTwoHosts(t *testing.T) {
 	s.log.Lap()
 	cut := time.Now()
 	for _, m := range dead {
+		if err := m.Partition(machine.FromAll); err != nil { // a dead host refuses no connection
+			t.Fatal(err)
+		}
 		m.PowerCut()
 		cloud.Do(func(c *awsfake.Cloud) { c.FailHealthCheck(m.ID, 24*time.Hour) })
 	}
-	for _, after := range []time.Duration{time.Minute, 3 * time.Minute} { // at first, the last statuses of the dead still count
+	for _, after := range []time.Duration{100 * time.Second, 4 * time.Minute} { // for 75 s, the dead leader's last status still counts
 		time.Sleep(time.Until(cut.Add(after)))
 		out, err := s.command(t.Context(), "status", s.name).CombinedOutput()
 		t.Logf("%s after the power cut at %s:\n$ etcd-appliance status %s\n%s", after, cut.UTC().Format(time.TimeOnly), s.name, out)
