@@ -69,6 +69,8 @@ func (t *turn) standingOf(id string, listed []Member) standing {
 		return ranked
 	case t.reportsEmptyDisk(id) && (isRecovery || !t.isFounder(id)):
 		return empty
+	case in.Unhealthy && !isMember && t.silentFor(id) >= totalLossWait: // as long as the wait for it would be
+		return empty
 	case in.Unhealthy && !isMember:
 		return givenUp
 	case in.Unhealthy && t.mayGiveUpMembers():

@@ -36,8 +36,25 @@ func (t *turn) deadHosts() (ids []string) {
 	return ids
 }
 
-// after returns the facts as they will be once the group has terminated these instances.
-func (t *turn) after(terminated []string) *turn {
+// hungLaunches returns the replacements that are silent, and not known to vote. The group checks no
+// status before an instance is in service, so each takes its room until the hook times out.
+func (t *turn) hungLaunches() (ids []string) {
+	for i := range t.Group.Instances {
+		in := &t.Group.Instances[i]
+		if !in.Launching || in.OtherRegion || t.silentFor(in.ID) < totalLossWait {
+			continue
+		}
+		if m := memberOf(t.Cluster.Remaining, in.ID); !t.Claim.Record.Has(in.ID) && (m.ID == 0 || m.Learner) {
+			ids = append(ids, in.ID)
+		}
+	}
+	return ids
+}
+
+// after returns the facts as they will be once the group has terminated the dead hosts, and the
+// replacements that hang.
+func (t *turn) after(dead []string) *turn {
+	terminated := slices.Concat(dead, t.hungLaunches())
 	later, seen := *t, *t.Observation
 	seen.Group.Instances, later.Observation = slices.Clone(seen.Group.Instances), &seen
 	for i := range seen.Group.Instances {
@@ -112,6 +129,6 @@ func (t *turn) releaseBlocked(dead []string) string {
 // hasCurrentArchive reports whether the archive was complete shortly before the hosts died.
 func (t *turn) hasCurrentArchive() bool {
 	m, r := &t.Mark, &t.Claim.Record
-	isOfClaim := r.isOf(m.Cluster, t.PeerPort) || r.restores() && r.replaces(m.Cluster)
+	isOfClaim := r.isOf(m.Cluster, t.PeerPort) || r.replaces(m.Cluster) // a new cluster has no mark before its first snapshot
 	return m.Cluster != 0 && isOfClaim && t.hostsDead.began(t.Now).Sub(m.Time) <= markSlack
 }

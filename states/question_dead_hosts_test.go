@@ -79,6 +79,7 @@ func TestDeadMajority_IsReleasedOnlyIfARecoveryFollows(t *testing.T) {
 
 		{"all are dead", replacement, "", "", ""},
 		{"the last one is dead", replacement, "group desired 3: i-a terminated, i-b terminated, i-c unhealthy, i-d launching", "", ""},
+		{"all are dead right after a recovery", replacement, "replaced 5|mark 1m ago of cluster 5", "", ""},
 		{"all are dead, and an operator decides", replacement, "recovers after 0s", "", "OnQuorumLoss"},
 		{"all are dead, and nothing is restored", replacement, "total-loss new", "", "--on-total-loss"},
 		{"all are dead, and the archive is behind", replacement, "mark 21m ago", "", "no current archive"},
@@ -133,6 +134,20 @@ func TestDeadMajority_AbandonsReplacementThatHangs(t *testing.T) {
 	} {
 		if got := survivor(t).with(t, "peer i-d silent 2m", facts, "fresh").decide(t); contains[AbandonLaunch](got) != abandoned {
 			t.Errorf("%s: commands %v", facts, got.Commands)
+		}
+	}
+}
+
+// Without a member list, an older replacement may have joined unseen.
+func TestDeadMajority_AbandonsOlderReplacementOnlyWithTheRelease(t *testing.T) {
+	for mark, want := range map[string]time.Duration{"mark 1m ago": deadHostWait, "mark none": time.Hour} {
+		d := replacement(t).with(t, allDead+", i-e launching older", "peer i-e silent 3m", mark)
+		waited := time.Duration(0)
+		for ; waited < time.Hour && !contains[AbandonLaunch](d.with(t, "fresh", "holders").decide(t)); waited += 10 * time.Second {
+			d.with(t, "tick 10s")
+		}
+		if waited != want {
+			t.Errorf("%s: abandoned after %s, want %s", mark, waited, want)
 		}
 	}
 }
@@ -197,6 +212,7 @@ func TestTotalLoss_NeedsEachCondition(t *testing.T) {
 		{"another replacement hangs", "peer i-e silent|holders", 5 * time.Second},
 		{"an older one hangs", lost + "i-e launching older|peer i-e silent|holders", never},
 		{"it has data", "holders i-e", never},
+		{"a former member has long been dead", lost + "i-e launching, i-f unhealthy older|peer i-f silent 2m", 5 * time.Second},
 		{"EC2 cannot describe the majority", "group desired 2: i-a terminated, i-b given-up-10m, i-c given-up-10m, i-d launching, i-e launching", never},
 		{"the majority is marked unhealthy", "group desired 2: i-a terminated, i-b unhealthy, i-c unhealthy, i-d launching, i-e launching", never},
 		{"a minority is marked unhealthy", "group desired 2: i-a terminated, i-b terminated, i-c unhealthy, i-d launching, i-e launching", never},

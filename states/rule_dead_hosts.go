@@ -26,11 +26,14 @@ func (t *turn) releaseDeadHosts(v *verdict) {
 	if t.Archive.Configured {
 		atMost(&v.needs.Mark, slow)
 	}
-	if hung := t.hungReplacement(); hung != "" {
-		v.commands = append(v.commands, AbandonLaunch{ID: hung, Why: "it does not respond, and the quorum is lost"})
-		return
+	isDue := !t.Now.Before(t.releaseAt(dead)) && t.releaseBlocked(dead) == ""
+	for _, id := range t.hungLaunches() {
+		if isDue || t.hasNeverVoted(id, t.Cluster.Remaining) { // another may have joined unseen
+			v.commands = append(v.commands, AbandonLaunch{ID: id, Why: "it does not respond, and the quorum is lost"})
+			return
+		}
 	}
-	if t.Now.Before(t.releaseAt(dead)) || t.releaseBlocked(dead) != "" {
+	if !isDue {
 		return
 	}
 	why := "the quorum is lost, and EC2's status checks fail for " + strings.Join(dead, ", ")
@@ -44,18 +47,6 @@ func (t *turn) releaseDeadHosts(v *verdict) {
 			return
 		}
 	}
-}
-
-// hungReplacement returns an instance that takes the group's room for one replacement, and would
-// until its hook times out; empty if there is none.
-func (t *turn) hungReplacement() string {
-	for i := range t.Group.Instances {
-		in := &t.Group.Instances[i]
-		if in.Launching && !in.OtherRegion && t.silentFor(in.ID) >= t.abandonAfter() && t.hasNeverVoted(in.ID, t.Cluster.Remaining) {
-			return in.ID
-		}
-	}
-	return ""
 }
 
 // isWaitingReplacement reports whether the daemon of an instance works, so that it can join later.

@@ -151,16 +151,20 @@ func Of(failures []*Row, takesQuorum, hasDeadHost bool) (string, Limits) {
 	if len(failures) == 1 && (!takesQuorum || first.Takes >= Majority) {
 		return first.Failure, first.Limits
 	}
-	var worst time.Duration
+	var worst, both time.Duration
+	isCorrupt := false
 	takes := map[Takes]bool{}
 	for _, r := range failures {
-		worst, takes[r.Takes] = max(worst, r.Wait), true
+		worst, both, takes[r.Takes] = max(worst, r.Wait), both+r.Wait, true
+		isCorrupt = isCorrupt || r.Faults[0].Harm == Corrupt
 	}
 	switch {
 	case takesQuorum && hasDeadHost:
 		return TakeQuorum, Limits{Wait: deadHostsWait, WaitsOut: true, Loss: LagAfterFailure}
 	case takesQuorum:
-		return TakeQuorum, Limits{Wait: max(worst, minute), WaitsOut: true, Loss: LagAfterFailure}
+		return TakeQuorum, Limits{Wait: max(both, minute), WaitsOut: true, Loss: LagAfterFailure}
+	case isCorrupt && failures[0].Takes == Voter && failures[1].Takes == Voter: // the repair compares all members
+		return KeepQuorum, Limits{Wait: worst, WaitsOut: true}
 	case takes[Writes] && takes[Daemon]: // another daemon must take the leadership first
 		return KeepQuorum, Limits{Wait: minute}
 	}
