@@ -102,7 +102,7 @@ func (t *turn) describeAwaited() string {
 		}
 	}
 	if len(parts) == 0 {
-		return "the quorum can return"
+		return "the quorum may return"
 	}
-	return "the quorum can return, because " + strings.Join(parts, ", and ")
+	return "the quorum may return, because " + strings.Join(parts, ", and ")
 }

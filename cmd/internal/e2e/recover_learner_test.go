@@ -23,7 +23,7 @@ func TestRecover_BesideLearnerThatLoads(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
-	r, view := rigtest.Start(ctx, t, rig.Options{
+	r, _ := rigtest.Start(ctx, t, rig.Options{
 		EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Args: []string{"--on-quorum-loss=recover", "--recover-after=15s"},
 	}, 3)
 	c := &archivedCluster{Rig: r, t: t, ctx: ctx}
@@ -40,7 +40,7 @@ func TestRecover_BesideLearnerThatLoads(t *testing.T) {
 			return err
 		})
 	}
-	view = c.whole()
+	view := c.whole()
 	leader, _ := view.Leader()
 	followers := othersThan(view, leader.ID)
 	survivor, source := clientOf(t, r, followers[0].Etcd.URL), c.EtcdPID(leader.ID)
