@@ -58,7 +58,8 @@ func (c *Command) doesWithout(n *world.Node) bool {
 	d := c.daemon
 	seen := d.check.instance(n)
 	isOut := !seen.healthy || d.world.Now-seen.since < healthAge || d.process.Slept > 0
-	return isOut && (voterOf(n, c.served()) == nil || c.served().HasQuorum())
+	isLost := func(other *world.Node) bool { return other == n || other.Terminated }
+	return isOut && (voterOf(n, c.served()) == nil || !d.check.takesMostVoters(isLost))
 }
 
 // abandonsOnlyFailed checks what a daemon does to the hook of another instance.
