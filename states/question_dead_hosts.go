@@ -129,6 +129,9 @@ func (t *turn) releaseBlocked(dead []string) string {
 // hasCurrentArchive reports whether the archive was complete shortly before the hosts died.
 func (t *turn) hasCurrentArchive() bool {
 	m, r := &t.Mark, &t.Claim.Record
+	if r.restores() && !r.Restore.Kept { // the dead host was still restoring that very archive
+		return true
+	}
 	isOfClaim := r.isOf(m.Cluster, t.PeerPort) || r.replaces(m.Cluster) // a new cluster has no mark before its first snapshot
 	return m.Cluster != 0 && isOfClaim && t.hostsDead.began(t.Now).Sub(m.Time) <= markSlack
 }

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	twoDead = "group desired 3: i-a running, i-b unhealthy, i-c unhealthy, i-d launching"
-	allDead = "group desired 3: i-a unhealthy, i-b unhealthy, i-c unhealthy, i-d launching"
+	twoDead   = "group desired 3: i-a running, i-b unhealthy, i-c unhealthy, i-d launching"
+	restoring = "claim pending releaseetcd-i-a-2 at 3.7: i-a|replaced 7|"
+	allDead   = "group desired 3: i-a unhealthy, i-b unhealthy, i-c unhealthy, i-d launching"
 )
 
 // survivor is i-a, after the hosts of i-b and i-c have died. The replacement i-d waits for a quorum.
@@ -80,6 +81,8 @@ func TestDeadMajority_IsReleasedOnlyIfARecoveryFollows(t *testing.T) {
 		{"all are dead", replacement, "", "", ""},
 		{"the last one is dead", replacement, "group desired 3: i-a terminated, i-b terminated, i-c unhealthy, i-d launching", "", ""},
 		{"all are dead right after a recovery", replacement, "replaced 5|mark 1m ago of cluster 5", "", ""},
+		{"the host that restores is dead", replacement, restoring + "restores 7|mark 3h ago", "", ""},
+		{"the survivor that recovers is dead", replacement, restoring + "restores 7 kept|mark 3h ago", "", "no current archive"},
 		{"all are dead, and an operator decides", replacement, "recovers after 0s", "", "OnQuorumLoss"},
 		{"all are dead, and nothing is restored", replacement, "total-loss new", "", "--on-total-loss"},
 		{"all are dead, and the archive is behind", replacement, "mark 21m ago", "", "no current archive"},

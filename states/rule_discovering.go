@@ -74,7 +74,7 @@ func (t *turn) discover() verdict {
 		v.advise(JoinBlocked, text, Remedy{RestoreLatest, t.Self.ID})
 	case t.joinsExisting() && t.Now.Sub(t.entered) > reportAfter:
 		v.report(JoinBlocked, why)
-	case why == unreachableCluster && t.Now.Sub(t.entered) > reportAfter:
+	case (why == unreachableCluster || t.deadMajority() != nil) && t.Now.Sub(t.entered) > reportAfter:
 		next, remedy := t.outlook(), t.remedyOfMissingCluster()
 		if next.willAct {
 			remedy = Remedy{Action: Wait}
