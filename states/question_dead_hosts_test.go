@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	twoDead = "group desired 3: i-a running, i-b unhealthy, i-c unhealthy, i-d launching"
-	allDead = "group desired 3: i-a unhealthy, i-b unhealthy, i-c unhealthy, i-d launching"
+	twoDead   = "group desired 3: i-a running, i-b unhealthy, i-c unhealthy, i-d launching"
+	restoring = "claim pending releaseetcd-i-a-2 at 3.7: i-a|replaced 7|"
+	allDead   = "group desired 3: i-a unhealthy, i-b unhealthy, i-c unhealthy, i-d launching"
 )
 
 // survivor is i-a, after the hosts of i-b and i-c have died. The replacement i-d waits for a quorum.
@@ -68,8 +69,8 @@ func TestDeadMajority_IsReleasedOnlyIfARecoveryFollows(t *testing.T) {
 		{"one passes its checks", survivor, "group desired 3: i-a running, i-b unhealthy, i-c running, i-d launching", "", "i-c passes EC2's status checks"},
 		{"one is stopped", survivor, "group desired 3: i-a running, i-b unhealthy, i-c stopped unhealthy, i-d launching", "", "i-c is stopped"},
 		{"one has rebooted", survivor, "peer i-c refuses", "", "i-c runs"},
-		{"one responds on its client port", survivor, "remaining members: i-a applied 90, i-b, i-c applied 90", "", "the quorum can return"},
-		{"one serves", survivor, "", "probes leaderless: i-b serves, i-c", "the quorum can return"},
+		{"one responds on its client port", survivor, "remaining members: i-a applied 90, i-b, i-c applied 90", "", "the quorum may return"},
+		{"one serves", survivor, "", "probes leaderless: i-b serves, i-c", "the quorum may return"},
 		{"they archive", survivor, "", "mark 30s ago", "a leader still writes"},
 		{"the archive is unreadable", survivor, "mark fails access denied", "", "access denied"},
 		{"the survivor and the archive are behind", survivor, "zone published: i-b, i-c|mark 3h ago", "", "no current archive"},
@@ -79,6 +80,9 @@ func TestDeadMajority_IsReleasedOnlyIfARecoveryFollows(t *testing.T) {
 
 		{"all are dead", replacement, "", "", ""},
 		{"the last one is dead", replacement, "group desired 3: i-a terminated, i-b terminated, i-c unhealthy, i-d launching", "", ""},
+		{"all are dead right after a recovery", replacement, "replaced 5|mark 1m ago of cluster 5", "", ""},
+		{"the host that restores is dead", replacement, restoring + "restores 7|mark 3h ago", "", ""},
+		{"the survivor that recovers is dead", replacement, restoring + "restores 7 kept|mark 3h ago", "", "no current archive"},
 		{"all are dead, and an operator decides", replacement, "recovers after 0s", "", "OnQuorumLoss"},
 		{"all are dead, and nothing is restored", replacement, "total-loss new", "", "--on-total-loss"},
 		{"all are dead, and the archive is behind", replacement, "mark 21m ago", "", "no current archive"},
@@ -133,6 +137,20 @@ func TestDeadMajority_AbandonsReplacementThatHangs(t *testing.T) {
 	} {
 		if got := survivor(t).with(t, "peer i-d silent 2m", facts, "fresh").decide(t); contains[AbandonLaunch](got) != abandoned {
 			t.Errorf("%s: commands %v", facts, got.Commands)
+		}
+	}
+}
+
+// Without a member list, an older replacement may have joined unseen.
+func TestDeadMajority_AbandonsOlderReplacementOnlyWithTheRelease(t *testing.T) {
+	for mark, want := range map[string]time.Duration{"mark 1m ago": deadHostWait, "mark none": time.Hour} {
+		d := replacement(t).with(t, allDead+", i-e launching older", "peer i-e silent 3m", mark)
+		waited := time.Duration(0)
+		for ; waited < time.Hour && !contains[AbandonLaunch](d.with(t, "fresh", "holders").decide(t)); waited += 10 * time.Second {
+			d.with(t, "tick 10s")
+		}
+		if waited != want {
+			t.Errorf("%s: abandoned after %s, want %s", mark, waited, want)
 		}
 	}
 }
@@ -197,6 +215,7 @@ func TestTotalLoss_NeedsEachCondition(t *testing.T) {
 		{"another replacement hangs", "peer i-e silent|holders", 5 * time.Second},
 		{"an older one hangs", lost + "i-e launching older|peer i-e silent|holders", never},
 		{"it has data", "holders i-e", never},
+		{"a former member has long been dead", lost + "i-e launching, i-f unhealthy older|peer i-f silent 2m", 5 * time.Second},
 		{"EC2 cannot describe the majority", "group desired 2: i-a terminated, i-b given-up-10m, i-c given-up-10m, i-d launching, i-e launching", never},
 		{"the majority is marked unhealthy", "group desired 2: i-a terminated, i-b unhealthy, i-c unhealthy, i-d launching, i-e launching", never},
 		{"a minority is marked unhealthy", "group desired 2: i-a terminated, i-b terminated, i-c unhealthy, i-d launching, i-e launching", never},
