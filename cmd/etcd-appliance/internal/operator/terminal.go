@@ -31,7 +31,7 @@ type Terminal struct {
 	run       answered
 }
 
-// answered is how the changes of a command were decided.
+// answered records the prompts of one command. [Terminal.Conclude] resets it.
 type answered struct {
 	answers                 *bufio.Scanner // all prompts share it, because it reads ahead
 	hasStopped              bool           // a dry run has come to one
