@@ -75,7 +75,8 @@ func (u user) awaits(t *testing.T, pattern string) (members []listedMember, reme
 const allHealthy = "^Healthy. 3 of 3"
 
 func (u user) createsShop(t *testing.T) {
-	create := "create shop --env ETCD_APPLIANCE_DNS_TTL=2s --env ETCD_APPLIANCE_DNS_PROPAGATION=0s " + strings.Join(u.release, " ")
+	// With the stack's 15 s, the automatic recovery would come before the remedy is pasted.
+	create := "create shop --env ETCD_APPLIANCE_DNS_TTL=2s --env ETCD_APPLIANCE_DNS_PROPAGATION=0s --env ETCD_APPLIANCE_RECOVER_AFTER=5m " + strings.Join(u.release, " ")
 	u.types(t, "", 0, `"changes": true.*"label": "Cost"`, create+" --json")
 	u.types(t, "y\n", 0, "waiting for the instances to form.*shop is ready", create)
 	u.types(t, "", 0, `shop +Healthy +3\.7\S* +3 m6i.large`, "list")

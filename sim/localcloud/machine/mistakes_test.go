@@ -44,7 +44,7 @@ type shopStep struct {
 func TestMistakes(t *testing.T) {
 	long(t)
 	for name, steps := range map[string][]shopStep{
-		"shop": {
+		"mall": { // TestManual has the name shop, in the same cloud
 			{"update refuses them", (*shop).refusesMistakes},
 			{"update rolls back", (*shop).rollsBack},
 			{"a plain update is canceled", (*shop).cancelsPlainUpdate},
