@@ -47,7 +47,6 @@ func TestCancel_RollsBackAndSeesTheCluster(t *testing.T) {
 
 func TestUpdate_ResumesUntilTheClusterIsHealthy(t *testing.T) {
 	d := newDesk(t)
-	d.listsAll.Store(true) // else an older status of another instance can outrank the unhealthy one
 	d.running("Tls=off")
 	d.interruptedUpdate("InstanceType=m7i.large")
 	d.releaseAt("Waiting for the stack")
