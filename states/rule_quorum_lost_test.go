@@ -76,3 +76,18 @@ func TestRecover_FromTerminatingSurvivorOnlyWhileHookHoldsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRecover_DecisionHasItsTime(t *testing.T) {
+	c := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "recovers after 5m",
+		"state Running", "disk member 3.7 joined i-a cluster=7", "process running 3.7",
+		"claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c", "members no-quorum",
+		"local i-a leaderless", "remaining members: i-a applied 90, i-b, i-c",
+		"group desired 3: i-a, i-b terminated, i-c terminated", "fresh", "holders")
+	first := c.decide(t).RecoversAt
+	if got := c.with(t, "tick 4m", "fresh", "holders").decide(t); first.IsZero() || !got.RecoversAt.Equal(first) {
+		t.Errorf("first %s, then %s: %s", first, got.RecoversAt, got.Why)
+	}
+	if got := c.with(t, "tick 1m", "fresh", "holders").decide(t); !contains[UpdateClaim](got) || !got.RecoversAt.IsZero() {
+		t.Errorf("%s: %s", got.RecoversAt, got.Why)
+	}
+}

@@ -31,7 +31,8 @@ const (
 // shop is a cluster of create, with a client that writes.
 type shop struct {
 	*laptop
-	log writelog.Log
+	log  writelog.Log
+	life *testing.T // of all steps
 }
 
 type shopStep struct {
@@ -70,7 +71,7 @@ func TestMistakes(t *testing.T) {
 }
 
 func openShop(t *testing.T, name string) *shop {
-	s := &shop{laptop: laptopOf(t, &cluster{name: name, parameters: map[string]string{"HostedZone": "etcd-" + name + ".internal"}, stopWatching: func() {}})}
+	s := &shop{life: t, laptop: laptopOf(t, &cluster{name: name, parameters: map[string]string{"HostedZone": "etcd-" + name + ".internal"}, stopWatching: func() {}})}
 	t.Cleanup(func() { s.delete(t) })
 	s.run(t, "y\n", 0, name+" is ready", "create", name, "--release", release)
 	s.run(t, "", 0, "The user app", "admit", "app", "--prefix", "/app/", "--stack", name)
@@ -172,7 +173,7 @@ func (l *laptop) refusesMistakes(t *testing.T) {
 
 func (s *shop) updatesWell(t *testing.T) {
 	s.unharmed(t, func() {
-		s.run(t, "y\n", 0, "are all replaced.*is updated and healthy", "update", s.name, "--etcd-arg=--snapshot-count=20000")
+		s.run(t, "y\n", 0, "are all replaced.*is updated and healthy", "update", s.name, "--etcd-arg=--election-timeout=1500")
 	})
 }
 

@@ -65,7 +65,7 @@ func sampled(step func(*shop, *testing.T), want expected) func(*shop, *testing.T
 		defer func() { // also after a failed step, which the samples can explain
 			stop()
 			all.Wait()
-			compare(t, samples, facts, want)
+			compare(s.life, samples, facts, want) // a wrong status does not end the next steps
 		}()
 		step(s, t)
 	}

@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"bytes"
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,7 @@ import (
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
@@ -167,4 +170,20 @@ func TestUpdate_SucceedsOnlyWhenTheClusterShowsIt(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
+}
+
+func TestUpdate_WaitsForAChangeThatGoesWell(t *testing.T) {
+	d := newDesk(t)
+	d.running()
+	d.holds.Store(true)
+	_, err := autoscaling.NewFromConfig(d.session.aws).TerminateInstanceInAutoScalingGroup(t.Context(), &autoscaling.TerminateInstanceInAutoScalingGroupInput{
+		InstanceId: &d.group().instancesIn("InService")[0], ShouldDecrementDesiredCapacity: aws.Bool(false),
+	})
+	d.must(err)
+	d.must(d.session.await(t.Context(), func(context.Context) (bool, error) { return len(d.group().instancesIn("Pending:Wait")) > 0, nil }))
+	d.awaitStatus(false)
+	var waits bytes.Buffer
+	ctx, stop := operator.Pace(t.Context(), &operator.Terminal{Err: actAt{&waits, "is joining", func() { d.holds.Store(false) }}}, 20*time.Millisecond)
+	defer stop()
+	d.expect(d.session.Update(ctx, &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}}), "updated and healthy")
 }

@@ -212,7 +212,10 @@ func (m *Member) votes() bool { return m.Role != Learner && m.Role != Unstarted 
 // lacks reports whether a member is known not to be in service in the group: its instance is
 // detached, in standby or leaving, or it never was one. A new instance may not be listed yet.
 func (g *Group) lacks(m *Member) bool {
-	i := slices.IndexFunc(g.Instances, func(in Instance) bool { return in.ID == m.Instance || in.Address == m.Address })
+	i := slices.IndexFunc(g.Instances, func(in Instance) bool { return in.ID == m.Instance })
+	if i < 0 { // a terminated instance has no address
+		i = slices.IndexFunc(g.Instances, func(in Instance) bool { return in.Address == m.Address && m.Address != "" })
+	}
 	if i < 0 {
 		return !states.IsInstanceID(m.Instance)
 	}
