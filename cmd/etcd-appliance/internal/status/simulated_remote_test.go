@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -39,9 +40,10 @@ func (l *laptop) listen(n *world.Node) {
 func (l *laptop) survey(w *world.World) *Survey {
 	var sent []Status
 	cloud := &Cloud{}
-	for _, in := range w.Instances() {
-		if s, has := l.sent[in.ID]; has && (in.State == awsfake.Running || !slices.ContainsFunc(w.Nodes, (*world.Node).Serves)) {
-			sent, cloud.Group.Instances = append(sent, s), append(cloud.Group.Instances, Instance{ID: in.ID})
+	for _, id := range slices.Sorted(maps.Keys(l.sent)) {
+		runs := slices.ContainsFunc(w.Instances(), func(in awsfake.Instance) bool { return in.ID == id && in.State == awsfake.Running })
+		if runs || !slices.ContainsFunc(w.Nodes, (*world.Node).Serves) {
+			sent, cloud.Group.Instances = append(sent, l.sent[id]), append(cloud.Group.Instances, Instance{ID: id})
 		}
 	}
 	if len(sent) == 0 {
