@@ -21,7 +21,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
-// TestMain also is a process that has a key in a temporary directory.
+// TestMain also is a process that has a key in a temporary directory, or a lock.
 func TestMain(m *testing.M) {
 	if os.Getenv("HOLD_A_KEY") != "" {
 		dir, _, _ := tempDir()
@@ -29,6 +29,11 @@ func TestMain(m *testing.M) {
 		for ; ; time.Sleep(50 * time.Millisecond) {
 			fmt.Println(dir)
 		}
+	}
+	if url := os.Getenv("HOLD_A_LOCK"); url != "" {
+		line, _ := parse("lock L --ttl 600")
+		Run(context.Background(), &operator.Terminal{Out: os.Stdout}, &config.Config{EtcdDir: os.Args[1]}, []string{url}, line)
+		return
 	}
 	os.Exit(m.Run())
 }
@@ -201,6 +206,26 @@ func TestRun_DoesWhatTheLineSays(t *testing.T) {
 	interrupt()
 	<-ended
 	s.prints("", "get L/ --prefix", "^$", s.url)
+}
+
+func TestRun_EndsEtcdctlWhenItIsKilled(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	holder := exec.Command(os.Args[0], s.settings.EtcdDir)
+	holder.Env = append(os.Environ(), "HOLD_A_LOCK="+s.url)
+	out, err := holder.StdoutPipe()
+	if err := errors.Join(err, holder.Start()); err != nil {
+		t.Fatal(err)
+	}
+	if key, _ := bufio.NewReader(out).ReadString('\n'); !strings.HasPrefix(key, "L/") {
+		t.Errorf("it prints %q", key)
+	}
+	holder.Process.Kill()
+	defer holder.Wait() // which closes the pipe
+	eventually(t, "the lock is released", func() bool {
+		out, err := s.run(t.Context(), "", "get L/ --prefix", s.url)
+		return err == nil && out == ""
+	})
 }
 
 // TestVerbs_ThatReadChangeNothing compares the server's state before and after each.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -68,6 +69,9 @@ func Run(ctx context.Context, t *operator.Terminal, c *config.Config, endpoints 
 		time.AfterFunc(3*time.Second, func() { _ = cmd.Process.Kill() })
 		return cmd.Process.Signal(syscall.SIGTERM)
 	}
+	cmd.SysProcAttr = noOrphan()
+	runtime.LockOSThread() // so that the thread lives as long as etcdctl
+	defer runtime.UnlockOSThread()
 	err := cmd.Run()
 	if exit, hasRun := errors.AsType[*exec.ExitError](err); hasRun {
 		return cli.Exit(max(exit.ExitCode(), cli.ExitFailure)) // it is -1 after a signal
