@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"time"
@@ -27,10 +28,12 @@ func (c checkout) up(archive string) error {
 	if _, _, err := c.ask("list"); err == nil {
 		return errors.New("this checkout has a running playground")
 	}
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt)
 	dir, status, err := machine.Isolate(c.path(".cache/machines"))
 	if dir == "" {
-		_ = os.Remove(c.socket()) // the isolated run may not have created it
-		if status > 0 && err == nil {
+		_ = os.Remove(c.socket())                              // the isolated run may not have created it
+		if status > 0 && err == nil && len(interrupted) == 0 { // Ctrl-C is the normal end
 			os.Exit(status)
 		}
 		return err
