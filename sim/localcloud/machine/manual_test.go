@@ -81,7 +81,7 @@ func (u user) createsShop(t *testing.T) {
 	u.types(t, "y\n", 0, "waiting for the instances to form.*shop is ready", create)
 	u.types(t, "", 0, `shop +Healthy +3\.7\S* +3 m6i.large`, "list")
 	u.types(t, "", 0, "OnQuorumLoss +recover.*Endpoint +https://shop.*ETCD_APPLIANCE_DNS_TTL +2s", "settings shop")
-	u.types(t, "", 0, "started: create, by.*admin/kim.*ended: create", "events shop")
+	u.types(t, "", 0, "started: create --env .*, by.*admin/kim.*ended: create", "events shop")
 	u.types(t, "", 0, "^shop\n|\nshop\n", "__complete status sh")
 }
 
