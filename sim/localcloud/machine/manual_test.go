@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/iamtest"
 )
 
@@ -39,7 +41,11 @@ func TestManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	iamtest.Allows(t, "the operator", string(policy), cloud.TakeRequests(u.caller), "autoscaling:TerminateInstanceInAutoScalingGroup", "s3:PutObject")
+	// list also asks for the health of other tests' clusters, which the policy for shop must not allow.
+	requests := slices.DeleteFunc(cloud.TakeRequests(u.caller), func(r localcloud.Request) bool {
+		return r.Action == "logs:GetLogEvents" && !strings.Contains(r.Resource, ":log-group:/etcd-appliance/shop:")
+	})
+	iamtest.Allows(t, "the operator", string(policy), requests, "logs:GetLogEvents", "autoscaling:TerminateInstanceInAutoScalingGroup", "s3:PutObject")
 }
 
 func (u user) types(t *testing.T, input string, code int, pattern, line string) string {
