@@ -37,6 +37,7 @@ var rollMistakes = map[string]string{
 
 // harmlessForRoll says why a wrong value of a flag does no harm.
 var harmlessForRoll = map[string]string{
+	"data-dir":         "it holds no member, so roll finds the cluster as it does on a laptop",
 	"environment-file": "a missing file sets nothing, and a warning says so",
 	"peer-port":        "the upgrade is the one that was asked for, and roll ends with the error that DNS has another port",
 	"tls-server-name":  "with TLS no member can be observed, as with a wrong client port",
