@@ -114,7 +114,8 @@ func TestReadme_InstallsAsPrinted(t *testing.T) {
 	}
 	l.paste(block, "", "The stack prod exists")
 	l.paste("etcd-appliance update --stack prod", "", "Nothing to change")
-	l.paste("etcd-appliance update --stack prod --instances 5 --dry-run", "", "InstanceCount from 3 to 5.*dry run")
+	l.paste("etcd-appliance update --stack prod --instances 5 --dry-run", "", "!cannot read the status") // moto runs no daemon
+	l.paste("etcd-appliance update --stack prod --instances 5 --dry-run --force", "", "InstanceCount from 3 to 5.*dry run")
 	l.paste("etcd-appliance delete --stack prod", "prod\n", "!the archive cannot bring all data back")
 	out = l.paste("etcd-appliance delete --stack prod --force", "prod\n", "prod is deleted")
 

@@ -36,8 +36,9 @@ type update struct {
 	software   *software // nil: the release stays
 	changes    *changeSet
 
-	seen   *cluster.View // before the update; nil because of unseen
-	unseen error
+	seen         *cluster.View // before the update; nil because of unseen
+	unseen       error
+	isUnreadable bool // the daemons should have sent a status
 	findings
 }
 
@@ -64,7 +65,7 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	for _, step := range []func(context.Context) error{
 		u.planTemplate, u.planParameters, u.checkJoin, u.checkSize, u.planSoftware,
 		u.observe, u.checkVersion, u.checkSettings, u.checkSpace, u.checkClients, u.checkKey,
-		u.planChanges, u.checkChanges, u.checkHealth, u.checkLosses,
+		u.planChanges, u.checkReadable, u.checkChanges, u.checkHealth, u.checkLosses,
 	} {
 		if err := step(ctx); err != nil {
 			return err

@@ -27,11 +27,17 @@ func (u *update) observe(ctx context.Context) error {
 		u.seen, u.unseen = nil, errors.New("the stack has CloudWatch=off")
 	default:
 		u.seen, u.unseen = u.survey(ctx, u.stack)
-		if u.unseen != nil && ctx.Err() == nil {
-			return u.object("check etcd-appliance status --stack "+u.stack.name+", and run the command again", "cannot read the status of %s: %v", u.stack.name, u.unseen)
-		}
+		u.isUnreadable = u.unseen != nil
 	}
 	return ctx.Err()
+}
+
+// checkReadable objects to a change of a cluster that should have a status, and shows none.
+func (u *update) checkReadable(context.Context) error {
+	if !u.isUnreadable || (!u.changesStack() && !u.dropsTag()) {
+		return nil
+	}
+	return u.object("check etcd-appliance status --stack "+u.stack.name+", and run the command again", "cannot read the status of %s: %v", u.stack.name, u.unseen)
 }
 
 // changed reports whether any of these parameters gets another value.

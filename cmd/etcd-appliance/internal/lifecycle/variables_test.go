@@ -119,6 +119,7 @@ func TestUpdate_FailsIfItCannotReadTheStatus(t *testing.T) {
 	d.running("Tls=off")
 	d.session.DryRun = true
 	d.failing.Store("GetLogEvents", awsfake.Error("AccessDeniedException", "no"))
+	d.expect(d.typed(""), "Nothing to change")
 	d.expect(d.typed("--instance-type=m7i.large"), "!cannot read the status of prod.*--force")
 	d.expect(d.typed("--instance-type=m7i.large --force"), "Unchecked +the cluster's health.*Warning +cannot read the status")
 }
