@@ -388,7 +388,7 @@ baseline: $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record this com
 # and the simulator have no goroutines. Most goroutines of the daemon meet only in a real cluster:
 # make compat EA_BIN=.cache/race/etcd-appliance runs one.
 CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
-	$(addprefix ./cmd/etcd-appliance/internal/,connect instance preflight status)
+	$(addprefix ./cmd/etcd-appliance/internal/,cluster/connect instance diagnose/preflight status)
 # The generated clients of the SDK would take half of the time to compile.
 RACE := $(TAGS) -race -gcflags=all=-dwarf=false -gcflags='$(SDK)=-race=false -l -dwarf=false'
 # These repeat the goroutines of other tests with many inputs, and take as long as all the others.

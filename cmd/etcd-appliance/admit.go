@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -21,7 +22,7 @@ import (
 // admitFlags are the flags of admit.
 type admitFlags struct {
 	access.Application
-	members operator.Flags
+	members cluster.Flags
 }
 
 // newAdmitCommand gives an application everything that it needs to connect.
@@ -108,7 +109,7 @@ func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
 }
 
 func (f *admitFlags) grants(c *command.Call) relay.Query[access.Grants] {
-	return f.Query(func(ctx context.Context) (*operator.Connection, error) { return f.members.Connect(ctx, c.Target) })
+	return f.Query(func(ctx context.Context) (*cluster.Connection, error) { return f.members.Connect(ctx, c.Target) })
 }
 
 // confirm returns the settings if the application is to be admitted.
@@ -128,7 +129,7 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *rel
 		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
 			"omit --enforce, and see docs/identity.md#enable-authentication")
 	case grants.IsEnforced && c.StopsAt("Admits", f.Grant()):
-		return settings, operator.ErrCanceled
+		return settings, ui.ErrCanceled
 	case grants.IsEnforced:
 		return settings, nil
 	}
@@ -140,7 +141,7 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *rel
 		return c.Confirm(ctx, "Enable authentication?")
 	})
 	if !isConfirmed {
-		return settings, operator.ErrCanceled
+		return settings, ui.ErrCanceled
 	}
 	return settings, nil
 }

@@ -67,7 +67,7 @@ var mayNot = []struct {
 	{"effects/etcdproc", "github.com/aws/...", "etcd must restart without AWS", nil},
 	{"effects/datadir", "github.com/aws/...", "etcd must restart without AWS", nil},
 	{"effects/etcdproc", "go.etcd.io/...", "etcdproc treats a server like any other process: a binary, flags, an exit status", nil},
-	{"cmd/etcd-appliance/...", module + "sim/...", "the program on the instances contains neither the simulator nor the local cloud", []string{"cmd/etcd-appliance/internal/instancetest"}},
+	{"cmd/etcd-appliance/...", module + "sim/...", "the program on the instances contains neither the simulator nor the local cloud", []string{"cmd/etcd-appliance/internal/instance/instancetest"}},
 	{"cmd/internal/...", module + "sim/...", "the program on the instances contains neither the simulator nor the local cloud", []string{"cmd/internal/config/configtest"}},
 	{"sim/awsfake", module + "...", "it fakes AWS and must not depend on the daemon, or it would match the daemon's assumptions instead of AWS", nil},
 	{"sim/etcdfake", module + "agent", "it fakes etcd for effects, and must not depend on the decisions", nil},
@@ -234,6 +234,44 @@ func TestArchitecture_TopLevelIsFixed(t *testing.T) {
 	for _, name := range want {
 		if !slices.Contains(have, name) {
 			t.Errorf("%s is missing", name)
+		}
+	}
+}
+
+// areas lists what each area of the program may import from the others (cmd/README.md). The areas
+// of the commands do not import each other, so what they share has one place.
+var areas = map[string][]string{
+	"status":   nil,
+	"relay":    {"cluster", "command/ui", "command/plan"},
+	"cluster":  {"status/...", "command/ui", "relay"},
+	"command":  {"cluster/...", "relay", "status/...", "stack/lifecycle"},
+	"instance": {"cluster/connect", "status/...", "data/kept"},
+	"stack":    shared,
+	"members":  shared,
+	"access":   shared,
+	"diagnose": shared,
+	"data":     append(slices.Clone(shared), "diagnose/preflight"),
+}
+
+var shared = []string{"command/...", "cluster/...", "relay", "status/..."}
+
+func TestArchitecture_AreasImportOnlyWhatTheyShare(t *testing.T) {
+	const internal = "cmd/etcd-appliance/internal/"
+	for pkg, imports := range packages(t, false) {
+		below, isInternal := strings.CutPrefix(pkg, internal)
+		if !isInternal {
+			continue
+		}
+		area, _, _ := strings.Cut(below, "/")
+		allowed, exists := areas[area]
+		if !exists {
+			t.Errorf("%s is in no area: move it into one of cmd/README.md", pkg)
+		}
+		for _, i := range imports {
+			other, isInternal := strings.CutPrefix(i, module+internal)
+			if isInternal && !covers(area+"/...", other) && !slices.ContainsFunc(allowed, func(a string) bool { return covers(a, other) }) {
+				t.Errorf("%s imports %s: move what both need into command or cluster", below, other)
+			}
 		}
 	}
 }

@@ -10,8 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -21,7 +22,7 @@ func newArchiveListCommand() *cobra.Command {
 		Use:     "list [CLUSTER | s3://BUCKET/PREFIX]",
 		Short:   "show what can be restored",
 		Example: "  etcd-appliance archive list prod",
-		Args:    operator.CheckURL,
+		Args:    cluster.CheckURL,
 	}, command.Spec{Needs: command.Archive, Lists: true, IsArgument: command.IsURL}, func(ctx context.Context, c *command.Call) error {
 		store, err := c.Archive(ctx, c.Args)
 		if err != nil {
@@ -29,10 +30,10 @@ func newArchiveListCommand() *cobra.Command {
 		}
 		histories, err := archive.Histories(ctx, store)
 		if err != nil {
-			return operator.ExplainArchive(fmt.Errorf("list the archive: %w", err))
+			return cluster.ExplainArchive(fmt.Errorf("list the archive: %w", err))
 		}
 		if len(histories) == 0 {
-			return cli.WithHint(fmt.Errorf("%s has no archive", operator.URL(store)), "use the URL that you passed to archive run")
+			return cli.WithHint(fmt.Errorf("%s has no archive", cluster.ArchiveURL(store)), "use the URL that you passed to archive run")
 		}
 		var newest time.Time
 		var list []archivedCluster
@@ -42,8 +43,8 @@ func newArchiveListCommand() *cobra.Command {
 			}
 			list = append(list, archivedClusterOf(h))
 		}
-		defer operator.WarnAboutNewest(ctx, c.Err, store)
-		defer c.Note("the newest data was archived %s", operator.Ago(newest))
+		defer cluster.WarnAboutNewest(ctx, c.Err, store)
+		defer c.Note("the newest data was archived %s", ui.Ago(newest))
 		if c.JSON {
 			return c.PrintJSON(list)
 		}
@@ -112,11 +113,11 @@ func (c *archivedCluster) print(w io.Writer) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, r := range c.Ranges {
 		if r.isSnapshot {
-			fmt.Fprintf(table, "  %s\t\trevision %d\tfull snapshot\n", operator.UTC(r.From), r.First)
+			fmt.Fprintf(table, "  %s\t\trevision %d\tfull snapshot\n", ui.UTC(r.From), r.First)
 			continue
 		}
 		fmt.Fprintf(table, "  %s\tto %s\trevision %d to %d\tany revision (%s)\n",
-			operator.UTC(r.From), operator.UTC(r.To), r.First, r.Last, cli.Plural(r.Snapshots, "full snapshot", "full snapshots"))
+			ui.UTC(r.From), ui.UTC(r.To), r.First, r.Last, cli.Plural(r.Snapshots, "full snapshot", "full snapshots"))
 	}
 	table.Flush()
 	for _, damage := range c.Damage {

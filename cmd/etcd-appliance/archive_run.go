@@ -9,16 +9,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
 func newArchiveRunCommand() *cobra.Command {
-	var e operator.EtcdFlags
+	var e cluster.EtcdFlags
 	var writer archive.Config
 	cmd := command.New(&cobra.Command{
 		Use:   "run s3://BUCKET/PREFIX",
@@ -35,24 +35,24 @@ connect as root.`,
 			if len(args) == 0 {
 				return cli.WithHint(errors.New("the archive URL is required"), "add it: "+cmd.UseLine())
 			}
-			return operator.CheckURL(cmd, args)
+			return cluster.CheckURL(cmd, args)
 		},
 	}, command.Spec{Needs: command.Members, Endless: true}, func(whole context.Context, c *command.Call) error {
 		settings, _ := c.Config() // it needs no daemon
 		url := c.Args[0]
 		store := connect.LateArchive(url, settings.ArchiveKey)
 		// Report mistakes in the settings immediately, instead of as repeated warnings.
-		cluster, err := e.Open(whole, c.Target)
+		etcd, err := e.Open(whole, c.Target)
 		if err != nil {
 			return err
 		}
-		defer cluster.Close()
+		defer etcd.Close()
 		ctx, stop := context.WithCancelCause(whole)
 		defer stop(nil)
-		writer.Etcd, writer.Store, writer.Log = permitted{cluster, stop}, store, cli.NewLogger("auto", "info", c.Err)
-		writer.Log.Info().Msgf("archive: writing %s to %s", cluster, url)
+		writer.Etcd, writer.Store, writer.Log = permitted{etcd, stop}, store, cli.NewLogger("auto", "info", c.Err)
+		writer.Log.Info().Msgf("archive: writing %s to %s", etcd, url)
 		writer.Temp = func() (archive.File, error) { return archive.TempFile(e.Dir) }
-		if err := operator.CheckArchive(whole, store); err != nil && !archive.IsOutage(err) {
+		if err := cluster.CheckArchive(whole, store); err != nil && !archive.IsOutage(err) {
 			return fmt.Errorf("%s: %w", url, err)
 		}
 		if archive.NewWriter(writer).Run(ctx); whole.Err() != nil {
@@ -69,7 +69,7 @@ connect as root.`,
 // permitted ends archive run if etcd denies what only root may do. The writer would retry forever, and
 // the process would look like a backup.
 type permitted struct {
-	*operator.Cluster
+	*cluster.Etcd
 	stop context.CancelCauseFunc
 }
 
@@ -81,16 +81,16 @@ func (p permitted) check(err error) error {
 }
 
 func (p permitted) State(ctx context.Context) (archive.State, error) {
-	state, err := p.Cluster.State(ctx)
+	state, err := p.Etcd.State(ctx)
 	return state, p.check(err)
 }
 
 func (p permitted) Snapshot(ctx context.Context) (archive.Database, error) {
-	database, err := p.Cluster.Snapshot(ctx)
+	database, err := p.Etcd.Snapshot(ctx)
 	return database, p.check(err)
 }
 
 func (p permitted) HashKV(ctx context.Context, revision, compact int64) (archive.Hash, error) {
-	hash, err := p.Cluster.HashKV(ctx, revision, compact)
+	hash, err := p.Etcd.HashKV(ctx, revision, compact)
 	return hash, p.check(err)
 }

@@ -8,8 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -18,7 +19,7 @@ import (
 
 // verifyFlags are the flags of archive verify.
 type verifyFlags struct {
-	etcd    operator.EtcdFlags
+	etcd    cluster.EtcdFlags
 	cluster string
 	repair  bool
 }
@@ -37,10 +38,10 @@ Unless only a URL is given, also compare the keys and the
 authentication switch with the running cluster. On a mismatch, the exit code is
 1, and --repair uploads a new full snapshot.`,
 		Example: "  etcd-appliance archive verify prod",
-		Args:    operator.CheckURL,
+		Args:    cluster.CheckURL,
 	}, command.Spec{Needs: command.Members, Credentials: command.Instance, IsArgument: command.IsURL}, f.run)
 	flags := cmd.Flags()
-	operator.AddClusterID(flags, &f.cluster)
+	cluster.AddClusterID(flags, &f.cluster)
 	flags.BoolVar(&f.repair, "repair", false, "compare with the running cluster, store the result in the archive, and repair it with a new full snapshot")
 	f.etcd.Add(flags)
 	flags.AddFlag(config.Flags(&config.Config{}).Lookup("archive-kms-key"))
@@ -61,16 +62,16 @@ func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
 			return err
 		}
 		defer running.Close()
-		if c.Note("%s, and the archive in %s", running, operator.URL(store)); f.repair {
+		if c.Note("%s, and the archive in %s", running, cluster.ArchiveURL(store)); f.repair {
 			return f.verifyAndRepair(ctx, c, store, running.Client)
 		}
 		live = running
 	} else if plan, err := archive.NewPlan(ctx, store, archive.Target{Cluster: f.cluster}); err == nil { // else Verify returns the error
-		c.Note("cluster %s in %s", plan.Folder, operator.URL(store))
+		c.Note("cluster %s in %s", plan.Folder, cluster.ArchiveURL(store))
 	}
-	v, err := archive.Verify(ctx, store, f.cluster, f.etcd.Dir, live, operator.Progress(ctx))
+	v, err := archive.Verify(ctx, store, f.cluster, f.etcd.Dir, live, ui.Progress(ctx))
 	if err != nil {
-		return operator.ExplainArchive(err)
+		return cluster.ExplainArchive(err)
 	}
 	printVerified(c.Out, v)
 	return nil
@@ -80,21 +81,21 @@ func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
 func (f *verifyFlags) verifyAndRepair(ctx context.Context, c *command.Call, store archive.Store, client *etcdclient.Client) error {
 	v, err := archive.VerifyAndRepair(ctx, archive.Config{
 		Store: store, Log: cli.NewLogger("auto", "info", c.Err), Temp: func() (archive.File, error) { return archive.TempFile(f.etcd.Dir) },
-	}, client, archive.CompareIn(f.etcd.Dir), operator.Progress(ctx))
+	}, client, archive.CompareIn(f.etcd.Dir), ui.Progress(ctx))
 	if err != nil {
 		return err
 	}
 	if v.Damage != "" {
 		return errors.New(v.Damage)
 	}
-	fmt.Fprintf(c.Out, "revision %d of %s UTC can be restored, and the running cluster has the same data at this revision\n", v.Revision, operator.UTC(v.Received))
+	fmt.Fprintf(c.Out, "revision %d of %s UTC can be restored, and the running cluster has the same data at this revision\n", v.Revision, ui.UTC(v.Received))
 	return nil
 }
 
 func printVerified(w io.Writer, v *archive.Verified) {
-	fmt.Fprintf(w, "cluster %s can be restored up to revision %d of %s UTC\n", v.Folder, v.Revision, operator.UTC(v.Time))
+	fmt.Fprintf(w, "cluster %s can be restored up to revision %d of %s UTC\n", v.Folder, v.Revision, ui.UTC(v.Time))
 	if v.Replayed != nil {
-		fmt.Fprintf(w, "  the changes since %s lead exactly to the full snapshot of %s\n", operator.UTC(v.Base.Time), operator.UTC(v.Replayed.Time))
+		fmt.Fprintf(w, "  the changes since %s lead exactly to the full snapshot of %s\n", ui.UTC(v.Base.Time), ui.UTC(v.Replayed.Time))
 	}
 	if v.Live {
 		fmt.Fprintln(w, "  the running cluster has the same data at this revision")

@@ -12,16 +12,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 )
 
 // newCACommand prints the CA certificate that clients need.
 func newCACommand() *cobra.Command {
-	var o operator.Flags
+	var o cluster.Flags
 	cmd := command.New(&cobra.Command{
 		Use:   "ca",
 		Short: "print the cluster's CA certificate",
@@ -48,7 +49,7 @@ same file without one.`,
 		}
 		var failed []error
 		for _, member := range members {
-			operator.WaitsFor(ctx, member)
+			ui.WaitsFor(ctx, member)
 			ca, err := fetchCA(ctx, key, member)
 			if err == nil {
 				_, err = call.Out.Write(authority.PEM(ca))

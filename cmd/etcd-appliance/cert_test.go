@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 )

@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/preflight"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/preflight"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/compat"
 )
 

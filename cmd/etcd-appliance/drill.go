@@ -10,14 +10,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/drill"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/revert"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/drill"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/revert"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -55,14 +56,14 @@ Manager on the instance that etcd-appliance template drill-host creates.`,
 			c.Show("", "%d. %s", n+1, act.Title)
 		}
 		if !c.Confirm(ctx, "All instances will be replaced. Start?") {
-			return operator.ErrCanceled
+			return ui.ErrCanceled
 		}
-		operator.WaitsFor(ctx, "the cluster to recover from this step")
+		ui.WaitsFor(ctx, "the cluster to recover from this step")
 		return runDrill(ctx, c, d)
 	})
 	cmd.Flags().BoolVar(&o.TotalLoss, "total-loss", false, "also terminate all instances, and wait for the restore and the alarm; refused if the cluster has other keys")
 	config.DurationVar(cmd.Flags(), &o.Patience, "step-timeout", 10*time.Minute, "maximum time to replace one instance")
-	operator.AddNameserver(cmd.Flags(), &o.Nameserver)
+	cluster.AddNameserver(cmd.Flags(), &o.Nameserver)
 	return cmd
 }
 
@@ -91,26 +92,26 @@ func openDrill(ctx context.Context, call *command.Call, o *drill.Options) error 
 		return errors.New("the drill requires a single-region cluster with a hosted zone and an archive")
 	}
 	var errs [6]error // all at once, so that missing permissions are not revealed one by one
-	errs[0] = operator.NameZone(ctx, &c)
+	errs[0] = cluster.NameZone(ctx, &c)
 	o.AWS, errs[1] = awsclient.Settings(ctx)
-	o.Groups, errs[2] = operator.OpenGroups(ctx, c.Group, nil)
+	o.Groups, errs[2] = cluster.OpenGroups(ctx, c.Group, nil)
 	o.Archive, errs[3] = call.Archive(ctx, nil)
-	o.TLS, errs[4] = operator.ClientTLS(ctx, &c)
-	o.Nameserver, errs[5] = operator.Nameserver(o.Nameserver)
+	o.TLS, errs[4] = cluster.ClientTLS(ctx, &c)
+	o.Nameserver, errs[5] = cluster.Nameserver(o.Nameserver)
 	if o.Config, o.Out = &c, call.Out; c.LogGroup != "" {
 		o.Survey = look.InCloudWatch(call.Stack, &c)
 	}
 	o.Verify = func(ctx context.Context) error {
-		return withMembers(ctx, call, func(cluster *operator.Cluster) error {
-			_, err := archive.Verify(ctx, o.Archive, "", drillDir, cluster, func(string, int64, int64) {})
+		return withMembers(ctx, call, func(etcd *cluster.Etcd) error {
+			_, err := archive.Verify(ctx, o.Archive, "", drillDir, etcd, func(string, int64, int64) {})
 			return err
 		})
 	}
 	o.Revert = func(ctx context.Context, prefix string, at time.Time) error {
-		r := operation.RevertRequest{Apply: true, At: operator.UTC(at)}
+		r := operation.RevertRequest{Apply: true, At: ui.UTC(at)}
 		r.Prefixes, r.Target.Time = []string{prefix}, at.Truncate(time.Second)
-		return withMembers(ctx, call, func(cluster *operator.Cluster) error {
-			return revert.Run(ctx, &operator.Terminal{Out: io.Discard, Err: io.Discard}, cluster, o.Archive, drillDir, r)
+		return withMembers(ctx, call, func(etcd *cluster.Etcd) error {
+			return revert.Run(ctx, &ui.Terminal{Out: io.Discard, Err: io.Discard}, etcd, o.Archive, drillDir, r)
 		})
 	}
 	return errors.Join(errs[:]...)
@@ -120,16 +121,16 @@ func openDrill(ctx context.Context, call *command.Call, o *drill.Options) error 
 const drillDir = "/var/tmp"
 
 // withMembers connects to the current instances of the stack.
-func withMembers(ctx context.Context, c *command.Call, use func(*operator.Cluster) error) error {
+func withMembers(ctx context.Context, c *command.Call, use func(*cluster.Etcd) error) error {
 	if err := c.Stack.Refresh(ctx); err != nil {
 		return err
 	}
-	cluster, err := (&operator.EtcdFlags{Dir: drillDir}).Open(ctx, c.Target)
+	etcd, err := (&cluster.EtcdFlags{Dir: drillDir}).Open(ctx, c.Target)
 	if err != nil {
 		return err
 	}
-	defer cluster.Close()
-	return use(cluster)
+	defer etcd.Close()
+	return use(etcd)
 }
 
 func runDrill(ctx context.Context, c *command.Call, d *drill.Drill) error {

@@ -12,10 +12,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access/etcdctl"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/etcdctl"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
@@ -80,7 +81,7 @@ func (e *etcdctlCall) run(ctx context.Context, c *command.Call) error {
 		}
 		c.In = nil
 	}
-	var members operator.Flags
+	var members cluster.Flags
 	settings, err := members.Config(c.Target)
 	if err != nil {
 		return err
@@ -96,9 +97,9 @@ func (e *etcdctlCall) run(ctx context.Context, c *command.Call) error {
 	if err := e.confirm(ctx, c, false); err != nil {
 		return err
 	}
-	operator.WaitsFor(ctx, "etcdctl")
+	ui.WaitsFor(ctx, "etcdctl")
 	if e.line.ReadsInput() {
-		defer operator.Hush(ctx)()
+		defer ui.Hush(ctx)()
 	}
 	return etcdctl.Run(ctx, c.Terminal, &settings, endpoints, e.line)
 }
@@ -107,7 +108,7 @@ func (e *etcdctlCall) send(ctx context.Context, c *command.Call) error {
 	if e.wrong != nil {
 		return e.wrong
 	}
-	var members operator.Flags
+	var members cluster.Flags
 	settings, err := members.Config(c.Target)
 	if err != nil {
 		return err
@@ -147,7 +148,7 @@ func readInput(ctx context.Context, c *command.Call) ([]byte, error) {
 	if isTyped(c.In) {
 		c.Note("type the input for etcdctl, and end it with Ctrl-D")
 	}
-	defer operator.Hush(ctx)()
+	defer ui.Hush(ctx)()
 	var input []byte
 	read := make(chan error, 1)
 	go func() {
@@ -159,7 +160,7 @@ func readInput(ctx context.Context, c *command.Call) ([]byte, error) {
 	case err := <-read:
 		return input, err
 	case <-ctx.Done():
-		return nil, operator.ErrCanceled
+		return nil, ui.ErrCanceled
 	}
 }
 
@@ -188,7 +189,7 @@ func (e *etcdctlCall) confirm(ctx context.Context, c *command.Call, isRecorded b
 		return c.Confirm(ctx, "Continue?")
 	})
 	if !isConfirmed {
-		return operator.ErrCanceled
+		return ui.ErrCanceled
 	}
 	return nil
 }

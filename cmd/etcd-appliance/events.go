@@ -12,10 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -24,7 +25,7 @@ import (
 const mostEvents = 100_000
 
 func newEventsCommand() *cobra.Command {
-	var since operator.PastTime
+	var since ui.PastTime
 	cmd := command.New(&cobra.Command{
 		Use:   "events",
 		Short: "show the cluster's event log",
@@ -43,7 +44,7 @@ Without CloudWatch, only the local daemon's recent events are shown.`,
 		if err != nil {
 			return err
 		}
-		c.Note("%s since %s UTC, from %s", cli.Plural(len(list), "event", "events"), operator.UTC(since.Time), source)
+		c.Note("%s since %s UTC, from %s", cli.Plural(len(list), "event", "events"), ui.UTC(since.Time), source)
 		return printEvents(c.Out, list, c.JSON)
 	})
 	since.Add(cmd.Flags(), "since", "24h")
@@ -52,11 +53,11 @@ Without CloudWatch, only the local daemon's recent events are shown.`,
 }
 
 // readEvents also returns where the events are from, and how current that is.
-func readEvents(ctx context.Context, stack *operator.Stack, c *config.Config, since time.Time) (list []events.Event, source string, err error) {
+func readEvents(ctx context.Context, stack *cluster.Stack, c *config.Config, since time.Time) (list []events.Event, source string, err error) {
 	if list, source, err = storedEvents(ctx, c, since); err == nil || stack != nil {
 		return list, source, look.ExplainLog(stack, err)
 	}
-	here, silent := operator.AskDaemon(ctx, c)
+	here, silent := cluster.AskDaemon(ctx, c)
 	if silent != nil && c.LogGroup == "" {
 		return nil, "", cli.WithHint(errors.New("no cluster specified, and no daemon responds on this machine"), "specify the cluster with --stack")
 	}
@@ -72,7 +73,7 @@ func readEvents(ctx context.Context, stack *operator.Stack, c *config.Config, si
 }
 
 func omitted(list []events.Event, why string, limit int) string {
-	return fmt.Sprintf("\nwarning: events before %s UTC may be omitted: %s %d", operator.UTC(list[0].Time), why, limit)
+	return fmt.Sprintf("\nwarning: events before %s UTC may be omitted: %s %d", ui.UTC(list[0].Time), why, limit)
 }
 
 func storedEvents(ctx context.Context, c *config.Config, since time.Time) (list []events.Event, source string, err error) {
@@ -86,7 +87,7 @@ func storedEvents(ctx context.Context, c *config.Config, since time.Time) (list 
 	}
 	source = c.LogGroup
 	if sent, err := group.Statuses(ctx); err == nil { // there is none after a failed installation
-		source += "; a daemon last wrote to it " + operator.Ago(sent[len(sent)-1].At)
+		source += "; a daemon last wrote to it " + ui.Ago(sent[len(sent)-1].At)
 	}
 	if isCut && len(list) > 0 {
 		source += omitted(list, "the command reads only the last", mostEvents)
@@ -99,7 +100,7 @@ func printEvents(out io.Writer, list []events.Event, asJSON bool) (err error) {
 		if e := &list[i]; asJSON {
 			err = json.NewEncoder(out).Encode(e)
 		} else {
-			line := fmt.Sprintf("%s  %-8s  %-19s  %s", operator.UTC(e.Time), e.Kind, cmp.Or(e.Instance, "-"), e.Text())
+			line := fmt.Sprintf("%s  %-8s  %-19s  %s", ui.UTC(e.Time), e.Kind, cmp.Or(e.Instance, "-"), e.Text())
 			_, err = fmt.Fprintln(out, events.Printable(line))
 		}
 	}

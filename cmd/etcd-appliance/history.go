@@ -15,8 +15,9 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -25,9 +26,9 @@ import (
 const historyMemory = 80 << 20
 
 func newHistoryCommand() *cobra.Command {
-	var cluster string
-	var prefixes operator.Repeated
-	var since operator.PastTime
+	var id string
+	var prefixes ui.Repeated
+	var since ui.PastTime
 	cmd := &cobra.Command{
 		Use:   "history [CLUSTER] {KEY | --prefix PREFIX} [s3://BUCKET/PREFIX]",
 		Short: "show the archived changes to a key or prefix",
@@ -42,7 +43,7 @@ all keys with a prefix. The history continues across restores.`,
 			case len(keys) > 1 || len(keys) == 1 && hasPrefix:
 				return cli.WithHint(fmt.Errorf("%q is one key too many", keys[len(keys)-1]), "specify either one key, or prefixes with --prefix")
 			}
-			return operator.CheckURL(cmd, from)
+			return cluster.CheckURL(cmd, from)
 		},
 	}
 	isArgument := command.NameBefore(cmd, func(args []string) bool {
@@ -61,24 +62,24 @@ all keys with a prefix. The history continues across restores.`,
 			return slices.Contains(keys, key) || slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 		}
 		access.WarnOfPatterns(c.Err, prefixes)
-		return operator.ExplainArchive(printChanges(ctx, c, store, cluster, since.Time, wanted))
+		return cluster.ExplainArchive(printChanges(ctx, c, store, id, since.Time, wanted))
 	})
 	cmd.Flags().Var(&prefixes, "prefix", "show all keys with this `prefix`; can be repeated")
 	since.Add(cmd.Flags(), "since", "24h")
-	operator.AddClusterID(cmd.Flags(), &cluster)
+	cluster.AddClusterID(cmd.Flags(), &id)
 	return cmd
 }
 
 // printChanges prints the changes of all archived clusters whose ID starts with a text.
-func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, cluster string, since time.Time, wanted func(key string) bool) error {
+func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, id string, since time.Time, wanted func(key string) bool) error {
 	histories, err := archive.Histories(ctx, store)
 	if err != nil {
 		return err
 	}
-	if histories = slices.DeleteFunc(histories, func(h *archive.History) bool { return !strings.HasPrefix(h.ID(), cluster) }); len(histories) == 0 {
+	if histories = slices.DeleteFunc(histories, func(h *archive.History) bool { return !strings.HasPrefix(h.ID(), id) }); len(histories) == 0 {
 		return archive.ErrEmpty
 	}
-	found, out, progress := false, c.Out, operator.Progress(ctx)
+	found, out, progress := false, c.Out, ui.Progress(ctx)
 	if c.JSON { // each line of the output is a change
 		out = c.Err
 	}
@@ -93,7 +94,7 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, c
 		first = cmp.Or(first, r.Revision)
 		progress("read the changes", r.Revision-first, max(last, r.Revision)-first+1)
 		if r.Header.Gap && r.Header.Last > 1 { // the first revision of a cluster has no change
-			fmt.Fprintf(out, "%s UTC  revisions %d to %d are not archived\n", operator.UTC(r.Time()), r.Header.First, r.Header.Last)
+			fmt.Fprintf(out, "%s UTC  revisions %d to %d are not archived\n", ui.UTC(r.Time()), r.Header.First, r.Header.Last)
 		}
 		for _, e := range r.Events {
 			if at := r.Time(); wanted(string(e.GetKv().GetKey())) && !at.Before(since.Truncate(time.Second)) {
@@ -110,17 +111,17 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, c
 			continue
 		}
 		fmt.Fprintf(c.Err, "cluster %s in %s, archived up to revision %d of %s UTC, %s\n",
-			h.Folder, operator.URL(store), last, operator.UTC(end), operator.Ago(end))
+			h.Folder, cluster.ArchiveURL(store), last, ui.UTC(end), ui.Ago(end))
 		err := archive.Changes(ctx, store, h.ID(), since, show)
 		if err != nil && !errors.Is(err, shown) {
 			return err
 		}
 	}
-	if cluster == "" {
-		operator.WarnAboutNewest(ctx, c.Err, store)
+	if id == "" {
+		cluster.WarnAboutNewest(ctx, c.Err, store)
 	}
 	if !found {
-		fmt.Fprintf(c.Err, "no changes since %s UTC are archived; choose an earlier time with --since\n", operator.UTC(since))
+		fmt.Fprintf(c.Err, "no changes since %s UTC are archived; choose an earlier time with --since\n", ui.UTC(since))
 	}
 	return nil
 }
@@ -152,5 +153,5 @@ func printChange(c *command.Call, at time.Time, revision int64, e *mvccpb.Event)
 	if !change.Deleted {
 		what = "= " + cli.Readable(change.Value)
 	}
-	fmt.Fprintf(c.Out, "%s UTC  revision %d  %s %s\n", operator.UTC(at), revision, cli.Readable(change.Key), what)
+	fmt.Fprintf(c.Out, "%s UTC  revision %d  %s %s\n", ui.UTC(at), revision, cli.Readable(change.Key), what)
 }

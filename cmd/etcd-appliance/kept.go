@@ -14,9 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -47,7 +48,7 @@ a copy. Otherwise it keeps the data, and reports data_kept until you delete it.`
 type keptData struct {
 	dataDir, location string
 
-	target *operator.Target
+	target *cluster.Target
 	daemon config.Config
 	dir    *datadir.Dir
 	store  *archive.Bucket // nil: there is no archive
@@ -92,7 +93,7 @@ func (k *keptData) list(ctx context.Context) (items []keptItem, err error) {
 	}
 	notices, err := archive.Notices(ctx, k.store)
 	if err != nil {
-		return items, operator.ExplainArchive(fmt.Errorf("list the archive: %w", err))
+		return items, cluster.ExplainArchive(fmt.Errorf("list the archive: %w", err))
 	}
 	for _, name := range notices {
 		if !slices.ContainsFunc(items, func(i keptItem) bool { return i.notice == name }) {
@@ -192,7 +193,7 @@ func (k *keptData) confirmDeletion(ctx context.Context, c *command.Call) error {
 	}
 	c.Show("Deletes", "%s (%s): %s.", cli.Escaped(item.name), item.where(), item.state())
 	if !c.Confirm(ctx, "Delete this data?") {
-		return operator.ErrCanceled
+		return ui.ErrCanceled
 	}
 	return k.delete(ctx, c.Out, item)
 }
@@ -217,7 +218,7 @@ func (k *keptData) delete(ctx context.Context, out io.Writer, item keptItem) err
 		return cli.WithHint(errors.New("the notice in the archive is not dismissed"), "run the command again with --archive")
 	}
 	if err := archive.Dismiss(ctx, k.store, item.notice); err != nil {
-		return operator.ExplainArchive(fmt.Errorf("dismiss %s in the archive: %w", item.notice, err))
+		return cluster.ExplainArchive(fmt.Errorf("dismiss %s in the archive: %w", item.notice, err))
 	}
 	fmt.Fprintf(out, "Dismissed %s in the archive\n", item.notice)
 	return nil
@@ -262,7 +263,7 @@ func (k *keptData) deleteStaged(ctx context.Context, out io.Writer, dir string) 
 func (k *keptData) readClaim(ctx context.Context) (none states.ClaimRecord, err error) {
 	name := k.daemon.ClusterName
 	if name == "" { // the daemon derives it from its group
-		here, err := operator.AskDaemon(ctx, &k.daemon)
+		here, err := cluster.AskDaemon(ctx, &k.daemon)
 		if name = here.Cluster; name == "" {
 			return none, errors.Join(errors.New("the daemon does not name its cluster"), err)
 		}

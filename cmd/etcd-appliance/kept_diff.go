@@ -14,10 +14,11 @@ import (
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/kept"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/kept"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
@@ -26,15 +27,15 @@ import (
 // keptDiff shows what kept data has and the cluster lacks.
 type keptDiff struct {
 	*keptData
-	etcd  operator.EtcdFlags
+	etcd  cluster.EtcdFlags
 	json  bool
 	limit int
 
 	out         io.Writer
-	cluster     *operator.Cluster // nil until it is needed
-	found       int               // writes
-	differing   int               // other differences
-	differences strings.Builder   // their lines, which follow the writes
+	cluster     *cluster.Etcd   // nil until it is needed
+	found       int             // writes
+	differing   int             // other differences
+	differences strings.Builder // their lines, which follow the writes
 }
 
 func newKeptDiffCommand(k *keptData, inherited *pflag.FlagSet) *cobra.Command {
@@ -63,7 +64,7 @@ fields, one "differs" line per other key, and a summary line.`,
 		if d.out, d.json = c.Out, c.JSON; d.json && c.Flag("limit") == "" {
 			d.limit = -1
 		}
-		operator.WaitsFor(ctx, "the comparison")
+		ui.WaitsFor(ctx, "the comparison")
 		return d.run(ctx, c.Args[0])
 	})
 	cmd.Flags().AddFlagSet(inherited) // its --data-dir is also that of the connection
@@ -121,7 +122,7 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 		return d.compareFolder(ctx, c, item.notice)
 	}
 	if err != nil {
-		return f, operator.ExplainArchive(err)
+		return f, cluster.ExplainArchive(err)
 	}
 	defer object.Close()
 	dir, remove, err := datadir.Scratch(d.etcd.Dir)
@@ -145,7 +146,7 @@ func (d *keptDiff) compareFolder(ctx context.Context, c *kept.Comparison, folder
 	if errors.Is(err, archive.ErrEmpty) {
 		return archive.Finding{Unknown: "this archive has none of its objects"}, nil
 	}
-	return f, operator.ExplainArchive(err)
+	return f, cluster.ExplainArchive(err)
 }
 
 // keptChange is a line of kept diff --json.

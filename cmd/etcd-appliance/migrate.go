@@ -7,9 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/migration"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/migrate"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
 
@@ -53,9 +54,9 @@ command then removes the members that the group has left behind.`,
 }
 
 func newMigrationCommand(run func(*operation.Migrate, context.Context) (operation.Outcome, error), spec command.Spec, cmd *cobra.Command) *cobra.Command {
-	var o operator.Flags
+	var o cluster.Flags
 	var m operation.Migrate
-	var ca operator.ExistingCA
+	var ca cluster.ExistingCA
 	name := cmd.Use
 	spec.Changes, cmd.Example = command.AfterPrompt, "  etcd-appliance migrate "+name+" prod"
 	command.New(cmd, spec, func(ctx context.Context, call *command.Call) error {
@@ -63,14 +64,14 @@ func newMigrationCommand(run func(*operation.Migrate, context.Context) (operatio
 		if err != nil {
 			return err
 		}
-		ports := migration.Command{Config: &c, Flags: &o, CA: &ca, NeedsGroup: name != "leave", Terminal: call.Terminal}
+		ports := migrate.Command{Config: &c, Flags: &o, CA: &ca, NeedsGroup: name != "leave", Terminal: call.Terminal}
 		outcome, err := ports.Run(ctx, m, run)
 		if outcome.Declined {
-			return operator.ErrCanceled
+			return ui.ErrCanceled
 		}
 		return err
 	})
-	o.Add(cmd.Flags(), migration.JoinUsage, config.Usage{"group", "auto-scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
+	o.Add(cmd.Flags(), migrate.JoinUsage, config.Usage{"group", "auto-scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
 	if name != "commit" {
 		cmd.Flags().DurationVar(&m.Observe, "observe", 10*time.Second, "how long to count the requests of clients")
 		cmd.Flags().BoolVar(&m.Force, "force", false, "continue although clients use the members that are removed")

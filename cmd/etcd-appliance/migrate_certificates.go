@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/migration"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/preflight"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/migrate"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
@@ -25,8 +25,8 @@ import (
 )
 
 func newMigrateTrustCommand() *cobra.Command {
-	var o operator.Flags
-	var ca operator.ExistingCA
+	var o cluster.Flags
+	var ca cluster.ExistingCA
 	cmd := command.New(&cobra.Command{
 		Use:   "trust --ca-cert FILE --ca-key FILE",
 		Short: "make the existing cluster and the group trust each other",
@@ -47,7 +47,7 @@ The private key does not leave this machine. The certificates are stored in the 
 		if err != nil {
 			return err
 		}
-		checks, err := migration.Check(ctx, call.Stack, &c, &ca)
+		checks, err := migrate.Check(ctx, call.Stack, &c, &ca)
 		if err != nil {
 			return err
 		}
@@ -63,13 +63,13 @@ The private key does not leave this machine. The certificates are stored in the 
 		fmt.Fprintln(call.Out, "The instances now join, as many as leave the old members a quorum. Follow them with etcd-appliance status --watch.")
 		return nil
 	})
-	o.Add(cmd.Flags(), migration.JoinUsage, migration.PeerPortUsage, config.Usage{"archive", "the group's archive"})
+	o.Add(cmd.Flags(), migrate.JoinUsage, migrate.PeerPortUsage, config.Usage{"archive", "the group's archive"})
 	ca.Add(cmd.Flags())
 	return cmd
 }
 
 // openCAKey returns the settings, with the cluster name that is part of the CAs' names, and the key.
-func openCAKey(ctx context.Context, call *command.Call, o *operator.Flags) (config.Config, *authority.Key, error) {
+func openCAKey(ctx context.Context, call *command.Call, o *cluster.Flags) (config.Config, *authority.Key, error) {
 	c, err := o.Config(call.Target)
 	if c.ClusterName = cmp.Or(c.ClusterName, c.Group); err == nil && c.ClusterName == "" {
 		err = cli.WithHint(errors.New("no cluster is given"), "name it with --stack, or with --cluster-name and --authority-key")
@@ -81,14 +81,14 @@ func openCAKey(ctx context.Context, call *command.Call, o *operator.Flags) (conf
 	return c, key, err
 }
 
-func crossSign(key *authority.Key, cluster string, ca *operator.ExistingCA) (authority.CrossTrust, error) {
+func crossSign(key *authority.Key, name string, ca *cluster.ExistingCA) (authority.CrossTrust, error) {
 	trust := authority.CrossTrust{}
 	for _, use := range []authority.Use{authority.ForClients, authority.ForPeers} {
 		existing, err := ca.Load(use)
 		if err != nil {
 			return nil, err
 		}
-		if trust[use], err = key.CrossSign(cluster, use, existing); err != nil {
+		if trust[use], err = key.CrossSign(name, use, existing); err != nil {
 			return nil, err
 		}
 	}
@@ -99,7 +99,7 @@ func crossSign(key *authority.Key, cluster string, ca *operator.ExistingCA) (aut
 const externalLife = 365 * 24 * time.Hour
 
 func newMigrateCertCommand() *cobra.Command {
-	var o operator.Flags
+	var o cluster.Flags
 	var dir string
 	cmd := command.New(&cobra.Command{
 		Use:   "cert HOST...",
@@ -140,7 +140,7 @@ ETCD_PEER_CLIENT_CERT_AUTH=true
 	return cmd
 }
 
-func issueExternal(ctx context.Context, key *authority.Key, cluster string, hosts []string, dir string) error {
+func issueExternal(ctx context.Context, key *authority.Key, name string, hosts []string, dir string) error {
 	leaf := &authority.Leaf{Owner: "an external member", Life: externalLife}
 	for _, host := range hosts {
 		if address := net.ParseIP(host); address != nil {
@@ -157,7 +157,7 @@ func issueExternal(ctx context.Context, key *authority.Key, cluster string, host
 		return err
 	}
 	for _, use := range []authority.Use{authority.ForClients, authority.ForPeers} {
-		ca, err := key.CA(ctx, cluster, use)
+		ca, err := key.CA(ctx, name, use)
 		if err != nil {
 			return err
 		}

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/migration"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/preflight"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/migrate"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -34,8 +34,8 @@ import (
 
 // newPreflightCommand checks what could prevent an upgrade.
 func newPreflightCommand() *cobra.Command {
-	var o operator.Flags
-	var ca operator.ExistingCA
+	var o cluster.Flags
+	var ca cluster.ExistingCA
 	var to, nameserver string
 	cmd := command.New(&cobra.Command{
 		Use:   "preflight {--to X.Y | --join HOSTS}",
@@ -73,7 +73,7 @@ prints the parameters that the stack needs. Run it on a machine of that cluster.
 		} else {
 			lookForServers(&c, &seen)
 		}
-		tls, err := operator.ClientTLS(ctx, &c)
+		tls, err := cluster.ClientTLS(ctx, &c)
 		if err != nil {
 			return cli.UsageError(err)
 		}
@@ -93,20 +93,20 @@ prints the parameters that the stack needs. Run it on a machine of that cluster.
 			seen.Write, seen.WriteMost, seen.WriteErr = preflight.WriteTimes(c.DataDir)
 		}
 		lookAtMembers(ctx, members, &c, tls, &seen)
-		_ = operator.NameZone(ctx, &c) // else the names are not checked
+		_ = cluster.NameZone(ctx, &c) // else the names are not checked
 		lookUp(ctx, &c, nameserver, tls, &seen)
-		seen.AccessFix = operator.AccessHint(ctx, errors.Join(seen.ListErr, seen.LockErr), "", members...)
+		seen.AccessFix = cluster.AccessHint(ctx, errors.Join(seen.ListErr, seen.LockErr), "", members...)
 		return preflight.Report(call.Out, preflight.Checks(&seen), call.JSON)
 	})
 	o.Add(cmd.Flags(), config.Usage{"etcd-dir", "directory that contains X.Y/etcd"}, config.Usage{"group", "auto-scaling group (default: that of a member's instance)"}, config.Usage{"archive", "location of the archive to check"},
-		migration.JoinUsage, migration.PeerPortUsage)
+		migrate.JoinUsage, migrate.PeerPortUsage)
 	cmd.Flags().StringVar(&to, "to", "", "the `minor` version to upgrade to")
-	operator.AddNameserver(cmd.Flags(), &nameserver)
+	cluster.AddNameserver(cmd.Flags(), &nameserver)
 	ca.Add(cmd.Flags())
 	return cmd
 }
 
-func preflightJoin(ctx context.Context, call *command.Call, o *operator.Flags, ca *operator.ExistingCA) error {
+func preflightJoin(ctx context.Context, call *command.Call, o *cluster.Flags, ca *cluster.ExistingCA) error {
 	c, err := o.Config(call.Target)
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func preflightJoin(ctx context.Context, call *command.Call, o *operator.Flags, c
 	if len(c.Join) == 0 {
 		return cli.UsageError(cli.WithHint(errors.New(`required flag "to" not set`), "use --to X.Y before an upgrade, or --join HOSTS before a migration"))
 	}
-	checks, err := migration.Check(ctx, call.Stack, &c, ca)
+	checks, err := migrate.Check(ctx, call.Stack, &c, ca)
 	if err != nil {
 		return err
 	}
@@ -133,15 +133,15 @@ func lookAtMembers(ctx context.Context, endpoints []string, c *config.Config, tl
 
 // lookUp finds the members by DNS, as a client of etcd does.
 func lookUp(ctx context.Context, c *config.Config, nameserver string, tls *tls.Config, seen *preflight.Seen) {
-	cluster := cmp.Or(c.ClusterName, seen.Group)
-	if c.HostedZone == "" || effects.IsZoneID(c.HostedZone) || cluster == "" {
+	name := cmp.Or(c.ClusterName, seen.Group)
+	if c.HostedZone == "" || effects.IsZoneID(c.HostedZone) || name == "" {
 		return
 	}
-	seen.Name = cluster + "." + c.HostedZone
-	if nameserver, seen.PublishedErr = operator.Nameserver(nameserver); seen.PublishedErr != nil {
+	seen.Name = name + "." + c.HostedZone
+	if nameserver, seen.PublishedErr = cluster.Nameserver(nameserver); seen.PublishedErr != nil {
 		return
 	}
-	watcher := clusterview.New(clusterview.Target{DNS: nameserver, Cluster: cluster, Zone: c.HostedZone, TLS: tls})
+	watcher := clusterview.New(clusterview.Target{DNS: nameserver, Cluster: name, Zone: c.HostedZone, TLS: tls})
 	defer watcher.Close()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -150,7 +150,7 @@ func lookUp(ctx context.Context, c *config.Config, nameserver string, tls *tls.C
 
 // tryTag sets a tag of a group, since Auto Scaling has no other way to test the permission.
 func tryTag(ctx context.Context, group string) error {
-	groups, err := operator.OpenGroups(ctx, group, nil)
+	groups, err := cluster.OpenGroups(ctx, group, nil)
 	if err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func tryArchive(ctx context.Context, c *config.Config) error {
 	if err != nil {
 		return err
 	}
-	return operator.CheckArchive(ctx, store)
+	return cluster.CheckArchive(ctx, store)
 }
 
 // lookForServers finds the installed servers and their versions, like the daemon.

@@ -9,19 +9,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/replace"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/terminate"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 func newReplaceCommand() *cobra.Command {
-	r := terminate.Replacement{Pause: 3 * time.Second}
+	r := replace.Replacement{Pause: 3 * time.Second}
 	cmd := command.New(&cobra.Command{
 		Use:   "replace [CLUSTER] INSTANCE",
 		Short: "replace one instance",
@@ -41,12 +40,12 @@ if the instance may have the only copy of a write.`,
 		if err != nil {
 			return err
 		}
-		groups, err := operator.OpenGroups(ctx, settings.Group, nil)
+		groups, err := cluster.OpenGroups(ctx, settings.Group, nil)
 		if err != nil {
 			return err
 		}
 		r.Terminal, r.Instance, r.Terminate = c.Terminal, c.Args[0], groups.Terminate
-		r.Describe = func(ctx context.Context) (terminate.Group, error) { return describeGroup(ctx, groups) }
+		r.Describe = func(ctx context.Context) (replace.Group, error) { return describeGroup(ctx, groups) }
 		if r.View, err = viewFor(ctx, c, &settings, r.Instance); err != nil {
 			return err
 		}
@@ -57,12 +56,12 @@ if the instance may have the only copy of a write.`,
 	return cmd
 }
 
-func describeGroup(ctx context.Context, groups operator.Groups) (terminate.Group, error) {
+func describeGroup(ctx context.Context, groups cluster.Groups) (replace.Group, error) {
 	all, err := groups.Describe(ctx)
 	if err != nil {
-		return terminate.Group{}, err
+		return replace.Group{}, err
 	}
-	g := terminate.Group{Name: groups[0].Name, Desired: int(aws.ToInt32(all[0].DesiredCapacity)), Lifecycle: map[string]string{}}
+	g := replace.Group{Name: groups[0].Name, Desired: int(aws.ToInt32(all[0].DesiredCapacity)), Lifecycle: map[string]string{}}
 	for _, in := range all[0].Instances {
 		g.Lifecycle[aws.ToString(in.InstanceId)] = string(in.LifecycleState)
 	}

@@ -8,16 +8,17 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/revert"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/revert"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
 func newRevertCommand() *cobra.Command {
-	var e operator.EtcdFlags
+	var e cluster.EtcdFlags
 	var r operation.RevertRequest
-	var at operator.PastTime
+	var at ui.PastTime
 	cmd := command.New(&cobra.Command{
 		Use:   "revert [CLUSTER] {--prefix PREFIX | --match PATTERN}... --at TIME [s3://BUCKET/PREFIX]",
 		Short: "revert keys in a running cluster to a point in time",
@@ -31,7 +32,7 @@ relative time such as 90m is a new request. Keys that had a lease or were
 created with one are ignored: they belong to the client that renews it.`,
 		Example: "  etcd-appliance revert prod --prefix /app/ --at '2026-12-17 10:32'\n" +
 			"  etcd-appliance revert prod --match '/services/*/config' --only-deleted --at 90m --yes",
-		Args: operator.CheckURL,
+		Args: cluster.CheckURL,
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Resumes: true, Prints: command.Data, IsArgument: command.IsURL,
 		When: func(c *command.Call, spec *command.Spec) {
@@ -55,26 +56,26 @@ created with one are ignored: they belong to the client that renews it.`,
 		if err != nil {
 			return err
 		}
-		cluster, err := e.Open(ctx, c.Target)
+		etcd, err := e.Open(ctx, c.Target)
 		if err != nil {
 			return err
 		}
-		defer cluster.Close()
-		c.Note("%s, and the archive in %s", cluster, operator.URL(store))
+		defer etcd.Close()
+		c.Note("%s, and the archive in %s", etcd, cluster.ArchiveURL(store))
 		r.Target.Time, r.At, r.Apply = at.Time, at.String(), r.Apply && !c.DryRun
-		return revert.Run(ctx, c.Terminal, cluster, store, e.Dir, r)
+		return revert.Run(ctx, c.Terminal, etcd, store, e.Dir, r)
 	})
 	flags := cmd.Flags()
-	flags.Var((*operator.Repeated)(&r.Prefixes), "prefix", "revert the keys with this `prefix`; can be repeated")
-	flags.Var((*operator.Repeated)(&r.Patterns), "match", "revert only the keys that match this `pattern`, in which * is any text; can be repeated")
+	flags.Var((*ui.Repeated)(&r.Prefixes), "prefix", "revert the keys with this `prefix`; can be repeated")
+	flags.Var((*ui.Repeated)(&r.Patterns), "match", "revert only the keys that match this `pattern`, in which * is any text; can be repeated")
 	at.Add(flags, "at", "")
 	flags.BoolVar(&r.Apply, "apply", false, "the same as --yes")
 	flags.Lookup("yes").Usage = "write the old values"
 	flags.BoolVar(&r.NoDelete, "no-delete", false, "keep keys created after --at")
 	flags.BoolVar(&r.OnlyDeleted, "only-deleted", false, "bring back deleted keys, and change no key that exists")
-	flags.Var((*operator.Revision)(&r.KeepAfter), "keep-after", "keep the writes after this `revision`, to apply a preview or resume a run (default: the current one)")
+	flags.Var((*ui.Revision)(&r.KeepAfter), "keep-after", "keep the writes after this `revision`, to apply a preview or resume a run (default: the current one)")
 	flags.BoolVar(&r.Again, "again", false, "make a new plan although the same command has run before")
-	operator.AddClusterID(flags, &r.Target.Cluster)
+	cluster.AddClusterID(flags, &r.Target.Cluster)
 	cli.Public.Set(flags, "at", "keep-after")
 	e.Add(flags)
 	_ = cmd.MarkFlagRequired("at") // the flag exists

@@ -13,12 +13,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/roll"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/rollout"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/roll"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -81,23 +82,23 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.replace, "replace", false, "replace the instances instead of upgrading in place")
 	cli.Public.Set(flags, "to")
 	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
-	operator.AddConnection(flags, []config.Usage{
+	cluster.AddConnection(flags, []config.Usage{
 		{"group", "auto-scaling group name (default: this instance's)"},
 		{"hosted-zone", "name of the hosted zone with the cluster's DNS records"},
 		{"bucket", "S3 bucket for the claim (default: the hosted zone)"},
 		{"peer-port", "etcd peer port"},
 		{"address", "address that the members use: private or public"},
 	}...)
-	operator.AddNameserver(flags, &f.nameserver)
+	cluster.AddNameserver(flags, &f.nameserver)
 }
 
 // rolledCluster returns the settings that identify the cluster.
-func rolledCluster(ctx context.Context, t *operator.Target) (config.Config, error) {
+func rolledCluster(ctx context.Context, t *cluster.Target) (config.Config, error) {
 	c, err := t.GroupConfig(ctx)
 	if err != nil {
 		return c, err
 	}
-	if err = operator.NameZone(ctx, &c); err == nil && c.HostedZone == "" && c.Bucket == "" {
+	if err = cluster.NameZone(ctx, &c); err == nil && c.HostedZone == "" && c.Bucket == "" {
 		err = cli.WithHint(errors.New("no hosted zone or bucket specified"), "specify the one that holds the cluster's claim with --hosted-zone or --bucket")
 	}
 	if err != nil {
@@ -107,12 +108,12 @@ func rolledCluster(ctx context.Context, t *operator.Target) (config.Config, erro
 }
 
 // connect lets a roll reach the members from this machine, until the caller calls end.
-func (f *rollFlags) connect(ctx context.Context, c *config.Config, groups operator.Groups, o *roll.Options, out io.Writer) (end func(), err error) {
-	nameserver, err := operator.Nameserver(f.nameserver)
+func (f *rollFlags) connect(ctx context.Context, c *config.Config, groups cluster.Groups, o *roll.Options, out io.Writer) (end func(), err error) {
+	nameserver, err := cluster.Nameserver(f.nameserver)
 	if err != nil && c.HostedZone != "" {
 		return nil, cli.WithHint(err, "specify one with --nameserver")
 	}
-	tls, err := operator.MembersTLS(ctx, c)
+	tls, err := cluster.MembersTLS(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +130,7 @@ func (f *rollFlags) connect(ctx context.Context, c *config.Config, groups operat
 		}
 		v3 := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)}) // the v2 API has one key for all locks
 		defer v3.Close()
-		operator.WarnUnannounced(out, operator.AnnounceTags(ctx, v3, groups.Members(ctx, c, tls != nil)))
+		cluster.WarnUnannounced(out, cluster.AnnounceTags(ctx, v3, groups.Members(ctx, c, tls != nil)))
 		return nil
 	}
 	return func() { closeEtcd(); watcher.Close() }, nil
@@ -144,7 +145,7 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 		call.Note("warning: --to %s means %s, with the patch that is installed", to, f.to)
 	}
 	out := call.Out
-	groups, err := operator.OpenGroups(ctx, c.Group, f.also)
+	groups, err := cluster.OpenGroups(ctx, c.Group, f.also)
 	if err != nil {
 		return err
 	}
@@ -191,9 +192,9 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 		}
 	}
 	if plan := f.plan(c.Group); call.StopsAt("Upgrades", plan) || !call.Confirm(ctx, "Upgrade "+plan+"?") {
-		return operator.ErrCanceled
+		return ui.ErrCanceled
 	}
-	if operator.IsTerminal(out) {
+	if ui.IsTerminal(out) {
 		o.Show, o.Say = roll.Table(out, f.to)
 	}
 	begun := time.Now()
@@ -209,7 +210,7 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 				urls = append(urls, i.Etcd.URL)
 			}
 		}
-		return cli.WithHint(fmt.Errorf("the roll stopped: %w", err), operator.AccessHint(ctx, err, "fix the problem, then run the same command again to continue", urls...))
+		return cli.WithHint(fmt.Errorf("the roll stopped: %w", err), cluster.AccessHint(ctx, err, "fix the problem, then run the same command again to continue", urls...))
 	}
 	fmt.Fprintf(out, "Every instance of %s runs etcd %s, and the cluster is healthy. The upgrade took %s.\n", c.Group, f.to, time.Since(begun).Round(time.Second))
 	return nil
@@ -240,7 +241,7 @@ func (f *rollFlags) plan(group string) string {
 // check checks the groups before the operator is asked for confirmation. Each must exist. With
 // --replace, none may have a version tag for another version, because on new instances the tag has
 // precedence over the configuration. An upgrade in place sets the tag.
-func (f *rollFlags) check(ctx context.Context, call *command.Call, groups operator.Groups, o *roll.Options) error {
+func (f *rollFlags) check(ctx context.Context, call *command.Call, groups cluster.Groups, o *roll.Options) error {
 	if !f.to.Known() {
 		return cli.UsageError(cli.WithHint(errors.New("no version specified"), "add it, such as --to 3.7"))
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -37,7 +37,7 @@ func rolled(t *testing.T, settings string, args ...string) (config.Config, error
 	if err := flags.Parse(append(args, "--environment-file", path)); err != nil {
 		t.Fatal(err)
 	}
-	return rolledCluster(t.Context(), operator.Here(flags))
+	return rolledCluster(t.Context(), cluster.Here(flags))
 }
 
 func TestRoll_ReadsClusterFromSettingsOfDaemon(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -56,7 +56,7 @@ func readSettings(ctx context.Context, c *command.Call) (s settings, err error) 
 	if err != nil {
 		return s, err
 	}
-	t, err := operator.Find(ctx, c.Name, c.Command.Flags(), func(_ context.Context, s *operator.Stack) { s.Variables = nil })
+	t, err := cluster.Find(ctx, c.Name, c.Command.Flags(), func(_ context.Context, s *cluster.Stack) { s.Variables = nil })
 	if err == nil && t.Stack != nil {
 		s.Variables = t.Stack.Variables // they include the group's other tags
 		maps.DeleteFunc(s.Variables, func(name, value string) bool { return value == "" || !strings.HasPrefix(strings.ToLower(name), "etcd") })

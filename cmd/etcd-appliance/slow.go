@@ -8,10 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/slow"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/slow"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -23,7 +24,7 @@ import (
 
 // newSlowCommand says why a cluster is slow.
 func newSlowCommand() *cobra.Command {
-	var o operator.Flags
+	var o cluster.Flags
 	measure := 10 * time.Second
 	cmd := command.New(&cobra.Command{
 		Use:   "slow",
@@ -46,7 +47,7 @@ its CPU. The command is read-only. Run it while the cluster is slow.`,
 		defer closeEtcd()
 		list, err := etcd.Members(ctx, endpoints)
 		if err != nil {
-			return cli.WithHint(fmt.Errorf("read the member list: %w", err), operator.AccessHint(ctx, err, "specify a running member with --endpoints", endpoints...))
+			return cli.WithHint(fmt.Errorf("read the member list: %w", err), cluster.AccessHint(ctx, err, "specify a running member with --endpoints", endpoints...))
 		}
 		leader := uint64(0)
 		for _, m := range list.Members {
@@ -56,7 +57,7 @@ its CPU. The command is read-only. Run it while the cluster is slow.`,
 			}
 		}
 		fmt.Fprintf(c.Err, "measuring the %d members of cluster %x for %s\n", len(list.Members), list.ClusterID, measure)
-		operator.WaitsFor(ctx, "the end of the measurement")
+		ui.WaitsFor(ctx, "the end of the measurement")
 		metrics := etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(tls), Attempt: 3 * time.Second})
 		defer metrics.Close()
 		members, host := measureAll(ctx, metrics.Metrics, list.Members, leader, measure)

@@ -7,10 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/replace"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/snapshot"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/restore"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/snapshot"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -24,7 +25,7 @@ func newSnapshotCommand() *cobra.Command {
 
 func newSnapshotSaveCommand() *cobra.Command {
 	var target archive.Target
-	var at operator.PastTime
+	var at ui.PastTime
 	var fromDisk bool
 	cmd := &cobra.Command{
 		Use:   "save [CLUSTER] FILE",
@@ -83,7 +84,7 @@ data, unless you name one with --instance.`,
 		c.Say("To replace the cluster's data with it, run etcd-appliance snapshot restore " + cli.Quote(c.Args[0]))
 		return nil
 	})
-	operator.AddMoment(cmd.Flags(), &at, &target)
+	cluster.AddMoment(cmd.Flags(), &at, &target)
 	cmd.Flags().BoolVar(&fromDisk, snapshot.FromDiskFlag, false, "save the data of a member without a quorum, instead of the archive's")
 	cmd.Flags().String(snapshot.UploadFlag, "", "upload the snapshot for another machine")
 	_ = cmd.Flags().MarkHidden(snapshot.UploadFlag) // the flag exists
@@ -95,7 +96,7 @@ data, unless you name one with --instance.`,
 }
 
 func newSnapshotRestoreCommand() *cobra.Command {
-	var r replace.Command
+	var r restore.Command
 	var request operation.RestoreRequest
 	cmd := &cobra.Command{
 		Use:   "restore [CLUSTER] FILE",

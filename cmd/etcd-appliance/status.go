@@ -10,9 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -77,7 +78,7 @@ The exit code is 1 if the cluster has a problem or the daemon does not respond.`
 
 // askAlive requests /healthz, which depends only on the daemon: a container must not be stopped because its cluster is unhealthy.
 func askAlive(ctx context.Context, c *config.Config) error {
-	address, err := operator.StatusAddress(c)
+	address, err := cluster.StatusAddress(c)
 	if err != nil {
 		return err
 	}
@@ -128,7 +129,7 @@ func printStatus(c *command.Call, v *status.Survey) error {
 // watchStatus refreshes the status until Ctrl-C, and then returns nil. It also continues while the daemon does not respond.
 func watchStatus(ctx context.Context, c *command.Call, survey look.Surveyor) error {
 	clear := ""
-	if !c.JSON && operator.IsTerminal(c.Out) {
+	if !c.JSON && ui.IsTerminal(c.Out) {
 		clear = "\x1b[H\x1b[2J"
 	}
 	ticks := time.NewTicker(watchStatusEvery)

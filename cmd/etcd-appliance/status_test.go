@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -15,7 +15,7 @@ func TestStatusAddress_UsesLoopbackForAllAddresses(t *testing.T) {
 	for given, want := range map[string]string{
 		"127.0.0.1:2381": "127.0.0.1:2381", "10.0.0.1:9": "10.0.0.1:9", "0.0.0.0:2381": "127.0.0.1:2381", ":2381": "127.0.0.1:2381", "[::]:2381": "127.0.0.1:2381",
 	} {
-		if got, err := operator.StatusAddress(&config.Config{StatusAddress: given}); err != nil || got != want {
+		if got, err := cluster.StatusAddress(&config.Config{StatusAddress: given}); err != nil || got != want {
 			t.Errorf("%s: %s, %v; want %s", given, got, err, want)
 		}
 	}

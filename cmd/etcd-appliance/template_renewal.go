@@ -11,7 +11,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/templates"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )

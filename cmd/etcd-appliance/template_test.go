@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -224,7 +224,7 @@ func TestTemplate_StackHasReleaseArchiveAndKey(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%q: %v", location, err)
 	}
-	if err := operator.CheckArchive(t.Context(), store); err != nil {
+	if err := cluster.CheckArchive(t.Context(), store); err != nil {
 		t.Errorf("%s: %v", location, err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 )
@@ -32,7 +32,7 @@ func (r *records) Swap(_ context.Context, _ []string, key effects.EtcdKey, _ ...
 
 func unlocks(r *records, yes bool, answers string) (string, error) {
 	var out bytes.Buffer
-	u := unlocker{r, nil, &operator.Terminal{In: strings.NewReader(answers), Out: &out, Yes: yes}}
+	u := unlocker{r, nil, &ui.Terminal{In: strings.NewReader(answers), Out: &out, Yes: yes}}
 	err := u.run(context.Background())
 	return out.String(), err
 }

@@ -131,7 +131,7 @@ notes >"$dist/NOTES.md"
 for tool in github.com/goreleaser/nfpm/v2/cmd/nfpm github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod; do
 	go build -modfile=cmd/tools/release/go.mod -o "$tools/" "$tool"
 done
-go build -tags grpcnotrace -o "$tools/" ./cmd/etcd-appliance/internal/release/dist
+go build -tags grpcnotrace -o "$tools/" ./cmd/etcd-appliance/internal/stack/release/dist
 for arch in "$@"; do
 	echo "== $arch"
 	tree=$dist/$arch/etcd-appliance-$version

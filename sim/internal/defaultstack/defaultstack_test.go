@@ -18,7 +18,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/stack"
 )
 
-const templateFile = "../../../cmd/etcd-appliance/internal/templates/text/cloudformation.yaml"
+const templateFile = "../../../cmd/etcd-appliance/internal/stack/templates/text/cloudformation.yaml"
 
 // placeholders match the lines of the template for policies, user data and alarms. The others are valid text.
 var placeholders = regexp.MustCompile(`(?m)^ *<% .* %>\n`)

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -89,7 +89,7 @@ func (a *Application) Check() error {
 func (a *Application) Admit(ctx context.Context, c *config.Config, etcd *etcdv3.Etcd, endpoints []string, out io.Writer) error {
 	roles, _, err := etcd.Roles(ctx, endpoints, a.User)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("read the user %s: %w", a.User, err), operator.AccessHint(ctx, err, "check etcd-appliance status", endpoints...))
+		return cli.WithHint(fmt.Errorf("read the user %s: %w", a.User, err), cluster.AccessHint(ctx, err, "check etcd-appliance status", endpoints...))
 	}
 	if slices.Contains(roles, "root") {
 		return cli.WithHint(fmt.Errorf("the user %s has the root role, which cannot be granted to applications", a.User), "choose another name")

@@ -15,8 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
@@ -114,7 +115,7 @@ export ETCDCTL_CACERT=%[5]s/ca.pem ETCDCTL_CERT=%[5]s/%[1]s.pem ETCDCTL_KEY=%[5]
 
 # Your own programs need keepalive, or they hang for 15 minutes when an instance dies.
 # Examples for Go, Python and Node: docs/clients.md
-`, f.name(), operator.UTC(certificate.NotAfter), address, c.ClientPort, cli.Quote(dir))
+`, f.name(), ui.UTC(certificate.NotAfter), address, c.ClientPort, cli.Quote(dir))
 	return nil
 }
 
@@ -123,7 +124,7 @@ func clusterAddress(ctx context.Context, c *config.Config) string {
 	if here, err := authority.Read(c.TLS.Clients.Cert); err == nil && len(here.DNSNames) > 0 {
 		return here.DNSNames[len(here.DNSNames)-1] // of the cluster: see who in internal/instance
 	}
-	if c.ClusterName != "" && c.HostedZone != "" && operator.NameZone(ctx, c) == nil {
+	if c.ClusterName != "" && c.HostedZone != "" && cluster.NameZone(ctx, c) == nil {
 		return c.ClusterName + "." + strings.TrimSuffix(c.HostedZone, ".")
 	}
 	return "ADDRESS"
@@ -135,7 +136,7 @@ func (f *Certificate) sign(ctx context.Context, c *config.Config, public crypto.
 	if err != nil {
 		return nil, nil, err
 	}
-	if ca, err = operator.ClientsCA(ctx, c, key); err != nil {
+	if ca, err = cluster.ClientsCA(ctx, c, key); err != nil {
 		return nil, nil, err
 	}
 	leaf := &authority.Leaf{User: f.User, Life: time.Duration(f.Days) * 24 * time.Hour}

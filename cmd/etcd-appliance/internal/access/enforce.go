@@ -10,7 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -35,7 +36,7 @@ type Grants struct {
 const mostStranded = 20
 
 // Query returns the query for the grants, as they will be once the application is admitted.
-func (a *Application) Query(connect func(context.Context) (*operator.Connection, error)) relay.Query[Grants] {
+func (a *Application) Query(connect func(context.Context) (*cluster.Connection, error)) relay.Query[Grants] {
 	return relay.Query[Grants]{Name: "grants", Run: func(ctx context.Context) (g Grants, err error) {
 		etcd, err := connect(ctx)
 		if err != nil {
@@ -67,7 +68,7 @@ func (a *Application) Query(connect func(context.Context) (*operator.Connection,
 }
 
 // obstacleOf returns why authentication would lock out the daemons, which log in with their certificates.
-func obstacleOf(ctx context.Context, etcd *operator.Connection) (string, error) {
+func obstacleOf(ctx context.Context, etcd *cluster.Connection) (string, error) {
 	list, err := etcd.Members(ctx, etcd.Endpoints)
 	switch {
 	case err != nil:
@@ -151,7 +152,7 @@ func strandedPrefix(granted []etcdv3.Range, key string) string {
 }
 
 // Show prints what enabling authentication does to clients.
-func (g *Grants) Show(t *operator.Terminal) {
+func (g *Grants) Show(t *ui.Terminal) {
 	t.Show("Enables", "authentication: a certificate then grants only the keys of its user")
 	for _, u := range g.Users {
 		t.Show("Admits", "%s: %s", cli.Escaped(u.Name), describeKeys(&u))

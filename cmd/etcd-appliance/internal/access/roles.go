@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
@@ -35,7 +35,7 @@ func (a *Roles) Read(ctx context.Context) ([]effects.EtcdKey, error) {
 }
 
 // Plan shows what [Roles.Set] would do, for a dry run.
-func (a *Roles) Plan(ctx context.Context, t *operator.Terminal, role issuer.Role, user string) error {
+func (a *Roles) Plan(ctx context.Context, t *ui.Terminal, role issuer.Role, user string) error {
 	keys, err := a.Read(ctx)
 	if err != nil {
 		return err

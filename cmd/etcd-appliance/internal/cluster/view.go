@@ -1,5 +1,6 @@
-// Package cluster gives every command the same view of a cluster, by whichever way it can be reached,
-// and has the only rule for terminating an instance.
+// Package cluster finds the cluster that a command names ([Find]), connects to its members and its
+// archive, and gives every command the same [View] of it, by whichever way it can be reached. The
+// view has the only rule for terminating an instance.
 package cluster
 
 import (
@@ -10,8 +11,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 )
 
 // View is a cluster at one moment. The survey judges it, because the daemon's page and its metrics

@@ -13,18 +13,19 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
 // Call is one run of a command.
 type Call struct {
-	*operator.Target // nil for [Stack] and [Account]
-	*operator.Terminal
+	*cluster.Target // nil for [Stack] and [Account]
+	*ui.Terminal
 	Command *cobra.Command
 	Args    []string // without the name of the cluster
 	// PublicWords are added to the name of the command in its event.
@@ -80,14 +81,14 @@ func (c *Call) start(run Run) error {
 		return err
 	}
 	ctx := signIn(cmd)
-	c.Terminal = &operator.Terminal{In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr(), Identify: c.identifier()}
-	finding, stop := operator.Pace(ctx, &operator.Terminal{Err: c.Err}, silence)
+	c.Terminal = &ui.Terminal{In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr(), Identify: c.identifier()}
+	finding, stop := ui.Pace(ctx, &ui.Terminal{Err: c.Err}, silence)
 	err := c.find(finding)
 	if stop(); err != nil {
 		return err
 	}
 	if !c.spec.Endless {
-		ctx, stop = operator.Pace(ctx, c.Terminal, map[bool]time.Duration{false: silence, true: silenceIfSent}[c.isSent()])
+		ctx, stop = ui.Pace(ctx, c.Terminal, map[bool]time.Duration{false: silence, true: silenceIfSent}[c.isSent()])
 		defer stop()
 	}
 	planOut := c.openTerminal()

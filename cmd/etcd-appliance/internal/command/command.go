@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -123,7 +123,7 @@ func IsURL(word string) bool { return !stackName.MatchString(word) }
 // checkTimes notices a date and a time without quotes, which a shell passes as two words.
 func checkTimes(flags *pflag.FlagSet, args []string) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
-		_, isTime := f.Value.(*operator.PastTime)
+		_, isTime := f.Value.(*ui.PastTime)
 		_, notDate := time.Parse(time.DateOnly, f.Value.String())
 		if i := slices.IndexFunc(args, clockTime.MatchString); isTime && notDate == nil && i >= 0 {
 			err = cli.WithHint(fmt.Errorf("flag --%s: the time %s is a separate argument", f.Name, args[i]),

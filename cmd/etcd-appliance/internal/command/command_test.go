@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -17,9 +18,9 @@ func call(t *testing.T, spec Spec, line string) (c *Call) {
 	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"})
 	AddAccountFlags(root)
 	cmd := New(&cobra.Command{Use: "revert", Args: cobra.ArbitraryArgs}, spec, nil)
-	new(operator.EtcdFlags).Add(cmd.Flags())
-	cmd.Flags().Var(new(operator.Repeated), "prefix", "")
-	new(operator.PastTime).Add(cmd.Flags(), "at", "")
+	new(cluster.EtcdFlags).Add(cmd.Flags())
+	cmd.Flags().Var(new(ui.Repeated), "prefix", "")
+	new(ui.PastTime).Add(cmd.Flags(), "at", "")
 	cli.Public.Set(cmd.Flags(), "at")
 	kept := &cobra.Command{Use: "kept"}
 	kept.AddCommand(New(&cobra.Command{Use: "diff"}, Spec{}, nil))

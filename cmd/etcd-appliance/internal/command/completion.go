@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
@@ -34,7 +34,7 @@ func completeClusters(cmd *cobra.Command, _ []string, _ string) ([]string, cobra
 func CompleteInstances(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return suggest(cmd, func(ctx context.Context) []string {
 		name := cmp.Or(cmd.Flag("stack").Value.String(), os.Getenv(config.StackVariable))
-		t, err := operator.Find(ctx, name, cmd.Flags(), func(context.Context, *operator.Stack) {})
+		t, err := cluster.Find(ctx, name, cmd.Flags(), func(context.Context, *cluster.Stack) {})
 		if err != nil || t.Stack == nil {
 			return nil
 		}

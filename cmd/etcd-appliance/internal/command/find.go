@@ -8,10 +8,10 @@ import (
 	"os"
 	"strings"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/look"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -29,9 +29,9 @@ func (c *Call) find(ctx context.Context) (err error) {
 		return cli.UsageError(cli.WithHint(errors.New("no stack specified"), "add its name: "+c.Command.CommandPath()+" NAME"))
 	case c.spec.Needs == Stack:
 	case c.Name == "":
-		c.Target = operator.Here(flags)
+		c.Target = cluster.Here(flags)
 	default:
-		if c.Target, err = operator.Find(ctx, c.Name, flags, lifecycle.AddDeleted); err != nil {
+		if c.Target, err = cluster.Find(ctx, c.Name, flags, lifecycle.AddDeleted); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func (c *Call) findName(ctx context.Context) (err error) {
 			return emptyName(errors.New("environment variable "+config.StackVariable+" is empty"), "unset "+config.StackVariable)
 		}
 	}
-	c.Name, err = operator.StackName(ctx, c.Name)
+	c.Name, err = cluster.StackName(ctx, c.Name)
 	return err
 }
 

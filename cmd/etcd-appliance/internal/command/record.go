@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cloudwatch"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
@@ -61,7 +61,7 @@ func endOf(ctx context.Context, err error, line string) string {
 	switch {
 	case err == nil:
 		return "ended: " + line
-	case errors.Is(err, operator.ErrCanceled):
+	case errors.Is(err, ui.ErrCanceled):
 		return "canceled: " + line
 	case errors.Is(err, lifecycle.ErrAWSContinues):
 		return "interrupted: " + line + " (AWS continues)"
@@ -94,7 +94,7 @@ func (r *record) add(ctx context.Context, what string) error {
 func (c *Call) End(o operation.Outcome, err error) error {
 	switch {
 	case o.Declined:
-		return operator.ErrCanceled
+		return ui.ErrCanceled
 	case c.record == nil:
 	case !o.Changed:
 		c.record.outcome = " (nothing was changed)"

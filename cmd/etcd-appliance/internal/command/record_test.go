@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/lifecycle"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -20,7 +20,7 @@ func TestRecord_TellsInterruptionFromFailure(t *testing.T) {
 	}{
 		{interrupted, cli.WithHint(lifecycle.ErrAWSContinues, "resume"), "interrupted: update (AWS continues)"},
 		{interrupted, errors.New("interrupted: the daemons continue"), "interrupted: update"},
-		{interrupted, operator.ErrCanceled, "canceled: update"},
+		{interrupted, ui.ErrCanceled, "canceled: update"},
 		{interrupted, nil, "ended: update"},
 		{t.Context(), errors.New("rolled back"), "failed: update"},
 	} {

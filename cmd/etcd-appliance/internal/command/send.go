@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
@@ -85,7 +85,7 @@ func (c *Call) refuseToSend(why string) error {
 
 // Shell returns a way to run scripts on the instances.
 func (c *Call) Shell(ctx context.Context) (relay.Shell, error) {
-	settings, err := operator.Settings(ctx)
+	settings, err := cluster.AWSSettings(ctx)
 	return relay.SystemsManager(settings, "etcd-appliance "+c.publicLine()), err
 }
 
@@ -112,8 +112,8 @@ func (c *Call) Send(ctx context.Context, out io.Writer, line []string, instances
 		sent.Out, end = c.Receive(out)
 		defer end()
 	}
-	settings, _ := c.Config()                                 // locate has returned its error
-	sent.StatusAddress, _ = operator.StatusAddress(&settings) // without one, the oldest instance is chosen
+	settings, _ := c.Config()                                // locate has returned its error
+	sent.StatusAddress, _ = cluster.StatusAddress(&settings) // without one, the oldest instance is chosen
 	switch code, err := sent.Run(ctx); {
 	case errors.Is(err, relay.ErrUnavailable):
 		return cli.WithHint(errors.Join(c.NotHere, err), c.runThere())

@@ -3,7 +3,7 @@ package command
 import (
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 )
 
 func TestSend_ResumesOnlyADeclaredChange(t *testing.T) {
@@ -16,7 +16,7 @@ func TestSend_ResumesOnlyADeclaredChange(t *testing.T) {
 		"its preview":  {spec: Spec{Resumes: true}},
 		"single write": {spec: Spec{Changes: AfterPrompt}},
 	} {
-		if got := (&Call{spec: c.spec, Terminal: &operator.Terminal{DryRun: c.dryRun}}).resumes(); got != c.want {
+		if got := (&Call{spec: c.spec, Terminal: &ui.Terminal{DryRun: c.dryRun}}).resumes(); got != c.want {
 			t.Errorf("%s: resumes is %t", name, got)
 		}
 	}

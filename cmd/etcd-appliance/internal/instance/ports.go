@@ -11,8 +11,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/kept"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/kept"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instancetest"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config/configtest"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -57,7 +57,7 @@ func (j *job) follow(ctx context.Context, calls string) (int, error) {
 		if err := j.show(r); err != nil {
 			return j.cannotShow(ctx, err)
 		}
-		question, isAsked := operator.QuestionIn(j.line)
+		question, isAsked := ui.QuestionIn(j.line)
 		switch {
 		case j.out < r.out || j.err < r.err:
 		case r.state != "running":
@@ -125,7 +125,7 @@ func (j *job) skipBacklog(r *report) {
 func (j *job) show(r *report) error {
 	if j.announce && r.started > 0 {
 		j.announce = false
-		fmt.Fprintf(j.Err, "resuming the same command, which was started on %s at %s UTC\n", j.instance, operator.UTC(time.Unix(r.started, 0)))
+		fmt.Fprintf(j.Err, "resuming the same command, which was started on %s at %s UTC\n", j.instance, ui.UTC(time.Unix(r.started, 0)))
 	}
 	j.out, j.err, j.line = j.out+int64(len(r.newOut)), j.err+int64(len(r.newErr)), append(j.line, r.newOut...)
 	if j.complaint != nil || j.out == 0 && lacking.Match(r.newErr) {

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -74,7 +74,7 @@ func (c *Command) Run(ctx context.Context) (int, error) {
 		words := sha256.Sum256([]byte(call(c.Args...)))
 		c.name = fmt.Sprintf("%x", words[:16])
 	}
-	operator.WaitsFor(ctx, "an instance to respond through Systems Manager")
+	ui.WaitsFor(ctx, "an instance to respond through Systems Manager")
 	chosen, err := c.choose(ctx)
 	if ctx.Err() != nil {
 		return 0, errors.New("interrupted: nothing was started")
@@ -85,7 +85,7 @@ func (c *Command) Run(ctx context.Context) (int, error) {
 	if !chosen.isResumable {
 		fmt.Fprintf(c.Err, "running on %s through Systems Manager\n", j.instance)
 	}
-	operator.WaitsFor(ctx, "the command on "+j.instance)
+	ui.WaitsFor(ctx, "the command on "+j.instance)
 	if !c.Resumes {
 		var stop func()
 		ctx, stop = outliveTerminal(ctx)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/operator"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 )
 
 // instance is this machine, on which etcd-appliance is a script that notes each run.
@@ -71,7 +71,7 @@ type outcome struct {
 func (i *instance) run(ctx context.Context, shell Shell, in io.Reader, args ...string) outcome {
 	var out, log strings.Builder
 	c := i.command(shell, &out, args...)
-	c.Ask, c.Err = (&operator.Terminal{In: in, Out: c.Out}).Ask, &log
+	c.Ask, c.Err = (&ui.Terminal{In: in, Out: c.Out}).Ask, &log
 	code, err := c.Run(ctx)
 	return outcome{code, out.String(), log.String(), err}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 )
 
 // ShownEvents is the number of events on the page.

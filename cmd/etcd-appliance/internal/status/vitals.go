@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 

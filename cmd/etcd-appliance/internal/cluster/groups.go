@@ -1,0 +1,215 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// FindGroup sets the group, if it is not configured, to that of this instance. Elsewhere it stays empty.
+func FindGroup(ctx context.Context, c *config.Config) (err error) {
+	id := datadir.Peek(c.DataDir).Inspect().Name
+	if c.Group != "" || !states.IsInstanceID(id) {
+		return nil
+	}
+	if c.Group, err = effects.GroupOf(ctx, &awsclient.Clients{}, id); err != nil {
+		return cli.WithHint(fmt.Errorf("find the auto-scaling group of this instance: %w", err), "specify it with --group")
+	}
+	return nil
+}
+
+// NameZone replaces the ID of the hosted zone, if the configuration has that, by its name: name servers know only names.
+func NameZone(ctx context.Context, c *config.Config) error {
+	if !effects.IsZoneID(c.HostedZone) {
+		return nil
+	}
+	name, err := effects.ZoneName(ctx, &awsclient.Clients{}, c.HostedZone)
+	if err != nil {
+		return cli.WithHint(fmt.Errorf("%s: find the name of the zone: %w", c.Source("hosted-zone"), err), "specify the name with --hosted-zone")
+	}
+	c.HostedZone = name
+	return nil
+}
+
+// Groups are the auto-scaling groups of a cluster, one in each of its regions.
+type Groups []group
+
+type group struct {
+	Name    string
+	clients *awsclient.Clients
+}
+
+// Views are the groups, for a look at their cluster.
+func (g Groups) Views() (views []clusterview.Group) {
+	for _, one := range g {
+		views = append(views, clusterview.Group{Name: one.Name, AutoScaling: one.clients, EC2: one.clients})
+	}
+	return views
+}
+
+// AddAlso adds the flag that names the groups in other regions.
+func AddAlso(flags *pflag.FlagSet, also *[]string) {
+	flags.StringArrayVar(also, "also", nil, "the cluster's group in another region, as REGION=NAME; repeatable")
+	cli.Common.Set(flags, "also")
+	cli.Selects.Set(flags, "also")
+}
+
+// OpenGroups returns the group of this region, and those of the flag --also. It makes no requests.
+func OpenGroups(ctx context.Context, name string, also []string) (Groups, error) {
+	settings, err := awsclient.Settings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	groups := Groups{{name, &awsclient.Clients{Region: settings.Region}}}
+	for _, one := range also {
+		region, name, _ := strings.Cut(one, "=")
+		if _, err := config.ParseGroup(name); err != nil || !config.IsRegion(region) || region == settings.Region {
+			return nil, cli.UsageError(cli.WithHint(fmt.Errorf("flag --also: %q is not a group in a region other than %s", one, settings.Region),
+				"specify REGION=NAME, such as eu-west-1=etcd-cluster"))
+		}
+		groups = append(groups, group{name, &awsclient.Clients{Region: region}})
+	}
+	return groups, nil
+}
+
+// Describe returns what AWS has about the groups. It is an error if one does not exist.
+func (g Groups) Describe(ctx context.Context) ([]types.AutoScalingGroup, error) {
+	var all []types.AutoScalingGroup
+	for _, one := range g {
+		found, err := one.clients.DescribeAutoScalingGroups(ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{one.Name}})
+		if err != nil {
+			return nil, fmt.Errorf("describe group %s: %w", one.Name, err)
+		}
+		if len(found.AutoScalingGroups) == 0 {
+			return nil, cli.WithHint(fmt.Errorf("there is no auto-scaling group %s in %s", one.Name, one.clients.Region),
+				"etcd-appliance list shows the clusters; --region or AWS_REGION sets the region")
+		}
+		all = append(all, found.AutoScalingGroups[0])
+	}
+	return all, nil
+}
+
+// Capacity returns the sum of the desired capacities.
+func (g Groups) Capacity(ctx context.Context) (int, error) {
+	all, err := g.Describe(ctx)
+	sum := 0
+	for i := range all {
+		sum += int(aws.ToInt32(all[i].DesiredCapacity))
+	}
+	return sum, err
+}
+
+// Tag sets tags of all groups, which the daemons read.
+func (g Groups) Tag(ctx context.Context, tags map[string]string) error {
+	for _, one := range g {
+		var list []types.Tag
+		for _, key := range slices.Sorted(maps.Keys(tags)) {
+			list = append(list, types.Tag{
+				ResourceId: &one.Name, ResourceType: aws.String("auto-scaling-group"), PropagateAtLaunch: aws.Bool(false),
+				Key: &key, Value: aws.String(tags[key]),
+			})
+		}
+		if _, err := one.clients.CreateOrUpdateTags(ctx, &autoscaling.CreateOrUpdateTagsInput{Tags: list}); err != nil {
+			return fmt.Errorf("tag group %s: %w", one.Name, err)
+		}
+	}
+	return nil
+}
+
+// Shrink lowers the minimum size and the desired capacity of this region's group.
+func (g Groups) Shrink(ctx context.Context, size int32) error {
+	settings, err := awsclient.Settings(ctx)
+	if err != nil {
+		return err
+	}
+	in := &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: &g[0].Name, MinSize: &size, DesiredCapacity: &size}
+	if _, err := autoscaling.NewFromConfig(settings).UpdateAutoScalingGroup(ctx, in); err != nil {
+		return fmt.Errorf("scale group %s to %d: %w", g[0].Name, size, err)
+	}
+	return nil
+}
+
+// Terminate terminates an instance of the groups, which its group replaces. Auto Scaling would accept
+// an instance of any group in the account, and the ID can come from another machine.
+func (g Groups) Terminate(ctx context.Context, instance string) error {
+	all, err := g.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	for i, one := range g {
+		if hasInstance(&all[i], instance) {
+			_, err := one.clients.TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
+				InstanceId: &instance, ShouldDecrementDesiredCapacity: aws.Bool(false),
+			})
+			return err
+		}
+	}
+	return fmt.Errorf("%q is not an instance of the cluster", instance)
+}
+
+func hasInstance(g *types.AutoScalingGroup, id string) bool {
+	return slices.ContainsFunc(g.Instances, func(i types.Instance) bool { return aws.ToString(i.InstanceId) == id })
+}
+
+// InstanceIDs returns the instances of the groups; none if those cannot be read.
+func (g Groups) InstanceIDs(ctx context.Context) (ids []string) {
+	all, _ := g.Describe(ctx)
+	for i := range all {
+		for _, in := range all[i].Instances {
+			ids = append(ids, aws.ToString(in.InstanceId))
+		}
+	}
+	return ids
+}
+
+// Instances returns those in service that EC2 can describe now.
+func (g Groups) Instances(ctx context.Context, c *config.Config) []clusterview.Instance {
+	watcher := clusterview.New(clusterview.Target{Groups: g.Views(), ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress})
+	defer watcher.Close()
+	return slices.DeleteFunc(watcher.Look(ctx).InService(), func(in clusterview.Instance) bool { return in.Address == "" })
+}
+
+// Members returns the client URLs of all instances of the groups; with tls, also those with https.
+func (g Groups) Members(ctx context.Context, c *config.Config, tls bool) (urls []string) {
+	for _, in := range g.Instances(ctx, c) {
+		at := net.JoinHostPort(in.Address, strconv.Itoa(c.ClientPort))
+		urls = append(urls, "http://"+at)
+		if tls {
+			urls = append(urls, "https://"+at)
+		}
+	}
+	return urls
+}
+
+// AnnounceTags asks the daemons to read the tags now.
+func AnnounceTags(ctx context.Context, etcd effects.Etcd, endpoints []string) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return effects.AnnounceTags(ctx, etcd, endpoints)
+}
+
+// WarnUnannounced prints an error of [AnnounceTags], which only delays the change.
+func WarnUnannounced(out io.Writer, err error) {
+	if err != nil {
+		fmt.Fprintf(out, "The daemons can take five minutes to read the tags (--tag-interval), because notifying them through etcd failed: %v\n", err)
+	}
+}

@@ -1,0 +1,96 @@
+package ui
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
+)
+
+// SendRecords makes the terminal of a relayed command write its plan and its questions as data.
+func (t *Terminal) SendRecords(to io.Writer) {
+	t.records = to
+	t.send(plan.Record{})
+}
+
+// send reports whether another machine gets the record.
+func (t *Terminal) send(r plan.Record) bool {
+	if t.records != nil {
+		fmt.Fprintln(t.records, r.Encode())
+	}
+	return t.records != nil
+}
+
+func (p prompt) readRelayed(question string) bool {
+	fmt.Fprint(p.out, plan.Record{Question: question}.Encode())
+	defer fmt.Fprintln(p.out)
+	return p.in.Scan() && p.in.Text() == "y"
+}
+
+// Receive returns the standard output for a command on an instance. Its records become this
+// terminal's plan, and its other lines go to out. The caller calls end after the last write.
+func (t *Terminal) Receive(out io.Writer) (_ io.Writer, end func()) {
+	hasRecords := false
+	w := &lineWriter{take: func(line string) (err error) {
+		switch r, isRecord := plan.Decode([]byte(line)); {
+		case isRecord:
+			hasRecords = true
+			t.replay(r)
+		case t.collector != nil && !hasRecords:
+			t.replay(plan.FromOldText(line))
+		default:
+			_, err = io.WriteString(out, line)
+		}
+		return err
+	}}
+	return w, w.flush
+}
+
+func (t *Terminal) replay(r plan.Record) {
+	if r.Line != nil {
+		t.ShowLine(*r.Line)
+	}
+	if r.Data != nil {
+		t.ShowData(*r.Data)
+	}
+	if r.Changes {
+		t.Stops()
+	}
+}
+
+// QuestionIn reports whether the unfinished line of a command on an instance awaits an answer. An
+// earlier release sends its prompt as text.
+func QuestionIn(line []byte) (question string, isAsked bool) {
+	if r, isRecord := plan.Decode(line); isRecord {
+		return r.Question, r.Question != ""
+	}
+	text, isAsked := bytes.CutSuffix(line, []byte(plan.PromptEnd))
+	return string(text), isAsked && !bytes.HasPrefix(line, []byte{plan.RecordStart})
+}
+
+// lineWriter passes on whole lines, each with its line break.
+type lineWriter struct {
+	take func(line string) error
+	rest []byte
+}
+
+func (w *lineWriter) Write(text []byte) (int, error) {
+	w.rest = append(w.rest, text...)
+	whole := bytes.LastIndexByte(w.rest, '\n') + 1
+	lines := w.rest[:whole]
+	w.rest = w.rest[whole:]
+	for line := range bytes.Lines(lines) {
+		if err := w.take(string(line)); err != nil {
+			return 0, err
+		}
+	}
+	return len(text), nil
+}
+
+func (w *lineWriter) flush() {
+	if len(w.rest) > 0 {
+		_ = w.take(string(w.rest)) // the command has ended
+	}
+	w.rest = nil
+}

@@ -1,0 +1,130 @@
+// Package restore connects the operations that replace a cluster with this machine and its terminal.
+package restore
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
+	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
+	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
+)
+
+// Command is one run of restore --cluster or recover.
+type Command struct {
+	Config  *config.Config
+	Cluster string // its name
+	Version string // of this program
+	// AbandonSilent is passed on to [operation.Ports].
+	AbandonSilent bool
+	Terminal      *ui.Terminal
+	// Stream is the snapshot of a restore, if its location is a pipe. The restore closes it.
+	Stream *files.Input
+}
+
+// AddFlags adds the flag of both commands.
+func (c *Command) AddFlags(flags *pflag.FlagSet) {
+	flags.BoolVar(&c.AbandonSilent, "abandon-unreachable", false, "replace the cluster although unreachable members may still serve it")
+}
+
+// Recover runs [operation.Recover].
+func (c *Command) Recover(ctx context.Context) (operation.Outcome, error) {
+	members, err := cluster.MembersTLS(ctx, c.Config)
+	if err != nil {
+		return operation.Outcome{}, cli.UsageError(err)
+	}
+	return c.run(ctx, members, func(ctx context.Context, p operation.Ports, _ *host) (operation.Outcome, error) {
+		return operation.Recover(ctx, p, c.Terminal.Yes)
+	})
+}
+
+// Restore runs [operation.Restore]. The location names a snapshot or another archive, or is empty.
+func (c *Command) Restore(ctx context.Context, q operation.RestoreRequest, location string) (operation.Outcome, error) {
+	members, _ := cluster.MembersTLS(ctx, c.Config) // without them, the members only take longer to stop
+	q.Yes = c.Terminal.Yes
+	if c.Stream != nil {
+		defer c.Stream.Close()
+		location = c.Stream.Name
+	}
+	return c.run(ctx, members, func(ctx context.Context, p operation.Ports, h *host) (operation.Outcome, error) {
+		if location == "" || sameArchive(location, c.Config.Archive) {
+			return operation.Restore(ctx, p, q)
+		}
+		if q.Kept {
+			return operation.Outcome{}, cli.UsageError(errors.New("--kept restores local data and cannot be combined with a URL"))
+		}
+		b := &backup{host: h, location: location, stream: c.Stream, hasTarget: q.Target != archive.Target{}, progress: p.Person.Progress}
+		q.Backup, q.BackupID = b.open, b.id()
+		q.MayDiffer = q.MayDiffer || cluster.IsURL(location) && !b.hasTarget
+		outcome, err := operation.Restore(ctx, p, q)
+		return outcome, b.explain(err)
+	})
+}
+
+func (c *Command) run(ctx context.Context, members *tls.Config, do func(context.Context, operation.Ports, *host) (operation.Outcome, error)) (operation.Outcome, error) {
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP) // staged data is deleted if the terminal closes
+	defer stop()
+	claim, err := connect.Claim(c.Config, c.Cluster)
+	if err != nil {
+		return operation.Outcome{}, err
+	}
+	etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(members), Attempt: 3 * time.Second, Change: time.Minute})
+	defer etcd.Close()
+	h := &host{config: c.Config, version: c.Version, dir: datadir.Peek(c.Config.DataDir)}
+	peers, disk := peerport.New(peerport.Config{Port: c.Config.PeerPort, TLS: c.Config.TLS.LatePeer()}), h.Disk()
+	peers.PermitHTTP(c.Config.HasAuthority() && disk.Encryption.PlainClients())
+	terminal := &person{c.Terminal, ui.Progress(ctx), func(what string) { ui.WaitsFor(ctx, what) }}
+	p := operation.Ports{
+		Name: c.Cluster, PeerPort: c.Config.PeerPort, PeerTLS: c.Config.TLS.Peers.Cert != "",
+		Claim: claim, Regions: connect.Regions(c.Config, nil), AllRegions: len(c.Config.ActiveRegions) > 0, AbandonSilent: c.AbandonSilent,
+		Etcd: etcd, Peers: peers, Copies: h.copies, Host: h, Person: terminal, Clock: archive.SystemClock{}, Parallel: parallel,
+		ClientURL: func(address string) string { return cluster.ClientURL(c.Config, address) },
+	}
+	if p.Regions == nil {
+		here := &awsclient.Clients{}
+		p.Regions = []effects.Region{{EC2: here, AutoScaling: here}}
+	}
+	if c.Config.Archive != "" {
+		p.Archive = connect.LateArchive(c.Config.Archive, c.Config.ArchiveKey)
+	}
+	outcome, err := do(ctx, p, h)
+	return outcome, explain(ctx, err)
+}
+
+// explain gives an error the most specific hint.
+func explain(ctx context.Context, err error) error {
+	var refusal *operation.Refusal
+	if err == nil || cli.HintOf(err) != "" {
+		return err
+	}
+	if !errors.As(err, &refusal) || refusal.Hint == "" {
+		return cluster.ExplainArchive(err)
+	}
+	return cli.WithHint(err, cluster.AccessHint(ctx, err, refusal.Hint, refusal.Silent...))
+}
+
+func parallel(n int, f func(int)) {
+	var all sync.WaitGroup
+	for i := range n {
+		all.Go(func() { f(i) })
+	}
+	all.Wait()
+}

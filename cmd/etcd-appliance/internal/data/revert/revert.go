@@ -1,0 +1,39 @@
+// Package revert connects [operation.Revert] with a cluster, its archive and a terminal.
+package revert
+
+import (
+	"context"
+
+	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+)
+
+// Run previews or applies a revert. It builds the old snapshot in a directory.
+func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, store archive.Store, dir string, r operation.RevertRequest) error {
+	r.Target.Live = etcd
+	out := &printer{out: t.Out, errOut: t.Err, request: r, at: r.At}
+	oldKeys := func(ctx context.Context, p *archive.Plan, selected func(string) bool, use func(operation.RevertKeys) error) error {
+		return p.BuildTemp(ctx, dir, ui.Progress(ctx), func(path string) error {
+			ui.WaitsFor(ctx, "the cluster's keys")
+			return archive.ViewKeys(path, selected, func(old *archive.FileKeys) error { return use(old) })
+		})
+	}
+	result, err := operation.Revert(ctx, operation.RevertPorts{
+		Cluster: etcd, Store: store, OldKeys: oldKeys, Parallel: clusterview.Parallel, Output: out,
+	}, r)
+	if err := out.finish(result, err); err != nil || !t.DryRun {
+		return err
+	}
+	t.ShowData(plan.Data{
+		Revision: result.Source, Time: out.sourceTime.UTC(),
+		Keys: &plan.Keys{Restore: result.Restored, Delete: result.Deleted, Skip: result.Skipped, KeepAfter: result.Revision},
+	})
+	if result.Restored+result.Deleted > 0 {
+		t.Stops()
+	}
+	return nil
+}

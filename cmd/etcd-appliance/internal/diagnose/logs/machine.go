@@ -1,0 +1,63 @@
+package logs
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+)
+
+// Cut ends the text of [Journal] and [Console] if older lines are omitted.
+const Cut = "--- cut ---\n"
+
+// journal prints the end of the installation's output and of the service's journal, within the 24,000
+// characters that Systems Manager returns. It reads one line more than it shows.
+const journal = `echo '--- the installation ---'
+tail -n 30 /var/log/cloud-init-output.log | tail -c 5000
+echo '--- the service ---'
+all=$(journalctl --no-pager --quiet --utc --output short-iso --lines $((%[1]d + 1)) --unit 'etcd-appliance*'%[2]s | cut -c 1-600)
+shown=$(printf '%%s\n' "$all" | tail -n %[1]d | tail -c 18000)
+printf '%%s\n' "$shown"
+[ "$shown" = "$all" ] || printf -- '%[3]s'`
+
+// Journal returns what a running instance has logged on its disk. A zero time is no limit.
+func Journal(ctx context.Context, shell relay.Shell, id string, lines int, since time.Time) (string, error) {
+	ui.WaitsFor(ctx, id+" to respond through Systems Manager")
+	filter := ""
+	if !since.IsZero() { // after --lines, so that these are the last lines
+		filter = fmt.Sprintf(` | awk 'substr($0, 1, 19) >= "%s" && /^[0-9]/ { on = 1 } on'`, since.UTC().Format("2006-01-02T15:04:05"))
+	}
+	return shell(ctx, id, fmt.Sprintf(journal, lines, filter, Cut))
+}
+
+// Console returns the last lines on the serial console, to which cloud-init copies its output. EC2 keeps
+// them for an hour after a termination (AWSEC2/latest/APIReference/API_GetConsoleOutput.html).
+func Console(ctx context.Context, id string, lines int) (string, error) {
+	settings, err := cluster.AWSSettings(ctx)
+	if err != nil {
+		return "", err
+	}
+	out, err := ec2.NewFromConfig(settings).GetConsoleOutput(ctx, &ec2.GetConsoleOutputInput{InstanceId: &id})
+	if err != nil {
+		return "", err
+	}
+	text, err := base64.StdEncoding.DecodeString(aws.ToString(out.Output))
+	if err == nil && len(text) == 0 {
+		err = errors.New("EC2 has none yet")
+	}
+	all := slices.Collect(strings.Lines(strings.ReplaceAll(string(text), "\r", "")))
+	if len(all) > lines {
+		all = append(all[len(all)-lines:], Cut)
+	}
+	return strings.Join(all, ""), err
+}

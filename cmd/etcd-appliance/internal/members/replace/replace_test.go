@@ -1,0 +1,57 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// viewOf returns a cluster of i-0, i-1 and so on: + is a healthy voter, o one that was healthy 24 s
+// ago, and - an unhealthy one.
+func viewOf(members string) *cluster.View {
+	v := &status.Survey{At: time.Now()}
+	v.Here.Members.Known.Is = states.Yes
+	for i, kind := range members {
+		m := status.Member{Instance: fmt.Sprint("i-", i), Role: status.Follower, Health: status.Fact{Is: states.Is(kind != '-')}, At: &v.At}
+		if kind == 'o' {
+			m.At = new(v.At.Add(-24 * time.Second))
+		}
+		v.Members = append(v.Members, m)
+	}
+	return &cluster.View{Survey: v}
+}
+
+// The last view of each case repeats.
+func TestReplacement_NeedsRecentEvidenceAfterThePrompt(t *testing.T) {
+	for sequence, want := range map[string]string{
+		"+++ ++-":     "no quorum",
+		"ooo +--":     "no quorum",
+		"+++ ooo":     "too old",
+		"ooo ooo +++": "it was terminated",
+	} {
+		views := strings.Fields(sequence)
+		r := Replacement{
+			Terminal: &ui.Terminal{Out: io.Discard, Yes: true}, Instance: "i-0",
+			Describe: func(context.Context) (Group, error) {
+				return Group{Lifecycle: map[string]string{"i-0": "InService"}}, nil
+			},
+			View: func(context.Context) (v *cluster.View, _ error) {
+				v, views = viewOf(views[0]), views[min(1, len(views)-1):]
+				return v, nil
+			},
+			Terminate: func(context.Context, string) error { return errors.New("it was terminated") },
+		}
+		if err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", sequence, err, want)
+		}
+	}
+}

@@ -1,0 +1,314 @@
+// Package roll upgrades a whole cluster to another minor of etcd from outside, one instance after the other, as an operator would do it
+// by hand: look, change one thing, wait until the cluster is healthy again. It changes nothing in etcd. The daemons upgrade their servers
+// themselves, under their lock. A roll adds the order, and it stops at the first anomaly.
+package roll
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Options configure a roll.
+type Options struct {
+	To      states.MinorVersion
+	Replace bool // replace the instances by new ones, which must be configured for To; otherwise upgrade in place
+
+	// StepTimeout is the longest time without progress.
+	StepTimeout time.Duration
+
+	// Look observes the cluster once.
+	Look func(context.Context) *clusterview.View
+	// Locks reads the records of the upgrade lock and of a halted upgrade through any of the client URLs.
+	Locks func(ctx context.Context, endpoints []string) (lock, halt states.UpgradeLock, err error)
+	// Observer, if set, runs Look and Locks on an instance instead.
+	Observer *relay.Observer
+	// Want configures the minor that the instances of the group are to run. It is called once, unless Replace is set.
+	Want func(ctx context.Context, minor states.MinorVersion) error
+	// IsTaggedOtherwise says that the group's tag names another version than To, which Want replaces.
+	IsTaggedOtherwise bool
+	// Daemons is [rollout.Rollout.Daemons].
+	Daemons func(context.Context) []status.Status
+	// Say prints a line. It may be nil.
+	Say func(string)
+	// Terminate makes the group terminate an instance and launch another.
+	Terminate func(ctx context.Context, instance string) error
+
+	// Show is called after every look, with what the roll does or waits for.
+	Show func(*Picture)
+	// Pause is the time between two looks.
+	Pause time.Duration
+}
+
+// Picture is the state of a roll at one moment.
+type Picture struct {
+	Look
+	Began   time.Time
+	Doing   string        // what the roll does or waits for
+	Current string        // instance that is being replaced; empty for none
+	Done    int           // instances that run the wanted minor
+	Left    time.Duration // estimate; 0 if unknown
+}
+
+// Look is one observation of the cluster, with the upgrade lock and the halted upgrade that its members store.
+type Look struct {
+	*clusterview.View
+	Lock, Halt states.UpgradeLock
+	LockErr    error // why Lock and Halt could not be read
+}
+
+// Run rolls until every instance runs the wanted minor and the cluster is healthy. It stops when ctx ends, or at the first anomaly, which
+// is the error. The same call continues a stopped roll, because the progress is visible in the cluster itself.
+func Run(ctx context.Context, o Options) error {
+	r := &roller{Options: o, began: time.Now()}
+	if err := r.prepare(ctx); err != nil {
+		return err
+	}
+	return o.rollout().Run(ctx, nil, r.step)
+}
+
+func (o *Options) rollout() *rollout.Rollout {
+	return &rollout.Rollout{Daemons: o.Daemons, Say: o.say, Timeout: o.StepTimeout, Pause: o.Pause}
+}
+
+func (o *Options) say(line string) {
+	if o.Say != nil {
+		o.Say(line)
+	}
+}
+
+// TakeBack configures the group for the minor that all members still run, and returns that.
+func TakeBack(ctx context.Context, o Options) (running states.MinorVersion, err error) {
+	observe := func(ctx context.Context) (rollout.State, error) {
+		now := o.look(ctx)
+		state := rollout.State{IsLocked: now.Lock.Owner != ""}
+		for _, i := range now.InService() {
+			if minor := minorOf(i.Etcd.Version); minor.Known() {
+				state.Members, running = append(state.Members, minor.String()), cmp.Or(running, minor)
+			}
+		}
+		return state, now.incomplete()
+	}
+	if _, err := observe(ctx); err != nil {
+		return running, err
+	}
+	r := o.rollout()
+	r.Tag = func(ctx context.Context, _ map[string]string) error { return o.Want(ctx, running) }
+	return running, r.TakeBack(ctx, running.String(), map[string]string{effects.VersionTag: running.String()}, observe)
+}
+
+// CheckInstalled returns an error if an instance cannot upgrade in place: it lacks the server, or has
+// a flag that the server rejects. Its daemon would report that only minutes after the tag is set.
+func CheckInstalled(ctx context.Context, o *Options, unchecked func(what string)) error {
+	daemons := o.Daemons(ctx)
+	if len(daemons) == 0 {
+		unchecked("whether the instances have etcd " + o.To.String() + ", because no daemon's status can be read")
+	}
+	for i := range daemons {
+		installed := daemons[i].Etcd.Installed
+		if !slices.ContainsFunc(installed, func(version string) bool { return minorOf(version) == o.To }) {
+			return cli.WithHint(fmt.Errorf("%s has etcd %s, and not %s", daemons[i].Instance, strings.Join(installed, ", "), o.To),
+				"change --to, or first install a release that has it: docs/upgrading.md")
+		}
+		if err := checkFlags(&daemons[i], o.To); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkFlags(daemon *status.Status, to states.MinorVersion) error {
+	running := minorOf(daemon.Etcd.Running)
+	if !running.Known() {
+		return nil
+	}
+	for _, step := range states.UpgradeSteps(running, to) {
+		if i := slices.IndexFunc(daemon.Etcd.Flags, step.Drops); i >= 0 {
+			return cli.WithHint(fmt.Errorf("%s runs etcd with --%s, which etcd %s does not have", daemon.Instance, daemon.Etcd.Flags[i], step.To),
+				"first remove it from --etcd-arg")
+		}
+	}
+	return nil
+}
+
+// roller is a roll in progress. Apart from what is visible in the cluster, it only remembers what it waits for.
+type roller struct {
+	Options
+	watch   watch
+	began   time.Time
+	current string // the instance that was terminated last, until it is replaced
+	begun   int    // instances that ran the wanted minor when the roll began
+	done    int    // instances that ran it when the last one was terminated
+}
+
+// prepare waits for a complete look, checks the requirements of a roll, and starts it.
+func (r *roller) prepare(ctx context.Context) error {
+	now := r.look(ctx)
+	for end := time.Now().Add(30 * time.Second); now.incomplete() != nil; now = r.look(ctx) {
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case len(now.Errors) == 0 && len(now.InService()) == 0:
+			return errors.New("the group has no instance in service; check its name and its region")
+		case time.Now().After(end):
+			return fmt.Errorf("cannot observe the cluster: %w", now.incomplete())
+		}
+		r.show(now, "retrying the cluster check: "+now.incomplete().Error())
+		if err := wait.Sleep(ctx, r.Pause); err != nil {
+			return err
+		}
+	}
+	if err := r.blocked(now); err != nil {
+		return err
+	}
+	r.begun = len(now.running(r.To))
+	r.watch = newWatch(now)
+	isDone := r.begun == len(now.InService())
+	if r.Replace && isDone {
+		r.say("No instance is replaced, because all run etcd " + r.To.String() + ". To replace them anyway, run etcd-appliance replace for each")
+	}
+	if r.Replace || isDone && !r.IsTaggedOtherwise {
+		return nil
+	}
+	if err := r.Want(ctx, r.To); err != nil {
+		return fmt.Errorf("configure the group for etcd %s: %w", r.To, err)
+	}
+	return nil
+}
+
+// blocked returns why the roll cannot start.
+func (r *roller) blocked(now *Look) error {
+	switch {
+	case now.Desired < 3: // not the instances in service: a hook may hold the replacement of an interrupted roll
+		return fmt.Errorf("a cluster of %d cannot be upgraded without downtime: resize it to 3 first", now.Desired)
+	case now.Halt.Owner != "":
+		return now.halted()
+	case now.Claim.State == "":
+		return errors.New("the cluster's claim is not found: check --cluster-name, and --hosted-zone or --bucket")
+	}
+	for _, i := range now.InService() {
+		runs := minorOf(i.Etcd.Version)
+		switch {
+		case !runs.Known():
+			continue // it has not started yet, or is a learner: the roll waits for it
+		case r.To.Less(runs) && !r.Replace:
+			continue // possible while another member runs the older minor: the daemons decide that
+		case r.To.Less(runs):
+			return fmt.Errorf("%s already runs etcd %s: roll --replace cannot downgrade", i.ID, runs)
+		case r.Replace && runs != r.To && runs.Next() != r.To:
+			return fmt.Errorf("%s runs etcd %s: roll --replace upgrades one minor version at a time, so use --to %s first", i.ID, runs, runs.Next())
+		}
+	}
+	return nil
+}
+
+// step changes the next thing, if the cluster is ready for it.
+func (r *roller) step(ctx context.Context) (rollout.Progress, error) {
+	now := r.look(ctx)
+	if err := cmp.Or(ctx.Err(), r.watch.anomaly(now, r.current)); err != nil {
+		return rollout.Progress{}, err
+	}
+	left, unsettled := now.notRunning(r.To), now.unsettled()
+	p := rollout.Progress{
+		Mark:    now.fingerprint() + r.current,
+		Waiting: cmp.Or(unsettled, fmt.Errorf("%d of %d instances run etcd %s", len(now.running(r.To)), len(now.InService()), r.To)),
+	}
+	switch {
+	case unsettled != nil:
+		r.show(now, fmt.Sprintf("waiting: %v", unsettled))
+	case len(left) == 0:
+		r.current, p.Done = "", true
+		r.show(now, "every instance runs etcd "+r.To.String())
+	case !r.Replace:
+		r.show(now, "waiting for the next member to read the group's tag and upgrade")
+	case r.current != "" && !r.replaced(now):
+		r.show(now, fmt.Sprintf("waiting for the replacement of %s to run etcd %s", r.current, r.To))
+	default:
+		old := next(now, left)
+		if err := r.mayLose(ctx, now, old); err != nil {
+			return p, err
+		}
+		return p, r.replace(ctx, now, old)
+	}
+	return p, nil
+}
+
+// replaced reports whether another member runs the wanted minor since the last instance was terminated.
+func (r *roller) replaced(now *Look) bool {
+	i, _ := now.Instance(r.current)
+	return i.Lifecycle == "" && len(now.running(r.To)) > r.done
+}
+
+// mayLose returns why the next instance must stay, or another that the roll would terminate later.
+func (r *roller) mayLose(ctx context.Context, now *Look, next clusterview.Instance) error {
+	var daemons []status.Status
+	if r.Daemons != nil {
+		daemons = r.Daemons(ctx)
+	}
+	v := cluster.OfServers(now.View, now.Lock.Owner, daemons)
+	for _, in := range now.notRunning(r.To) {
+		loss := v.MayLose(in.ID)
+		if loss.Objection != nil {
+			return loss.Objection
+		}
+		if in.ID == next.ID && len(loss.Unchecked) > 0 {
+			r.say("Unchecked for " + in.ID + ": " + strings.Join(loss.Unchecked, "; ") + ".")
+		}
+	}
+	return nil
+}
+
+// replace terminates one instance.
+func (r *roller) replace(ctx context.Context, now *Look, old clusterview.Instance) error {
+	r.current, r.done = old.ID, len(now.running(r.To))
+	r.show(now, "terminating "+old.ID)
+	if err := r.Terminate(ctx, old.ID); err != nil {
+		return fmt.Errorf("terminate %s: %w", old.ID, err)
+	}
+	r.watch.expect(old.ID)
+	return nil
+}
+
+func (o *Options) look(ctx context.Context) *Look {
+	if o.Observer != nil {
+		return o.lookThroughInstance(ctx)
+	}
+	now := &Look{View: o.Look(ctx)}
+	var endpoints []string
+	for _, i := range now.InService() {
+		if i.Etcd.Serves {
+			endpoints = append(endpoints, i.Etcd.URL)
+		}
+	}
+	if len(endpoints) == 0 {
+		now.LockErr = errors.New("no member is serving")
+		return now
+	}
+	now.Lock, now.Halt, now.LockErr = o.Locks(ctx, endpoints)
+	return now
+}
+
+func (r *roller) show(now *Look, doing string) {
+	if r.Show == nil {
+		return
+	}
+	p := &Picture{Look: *now, Began: r.began, Doing: doing, Current: r.current, Done: len(now.running(r.To))}
+	if steps := p.Done - r.begun; steps > 0 {
+		p.Left = time.Since(r.began) / time.Duration(steps) * time.Duration(len(now.notRunning(r.To)))
+	}
+	r.Show(p)
+}

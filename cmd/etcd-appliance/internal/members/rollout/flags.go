@@ -1,0 +1,17 @@
+package rollout
+
+import (
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+)
+
+// AddFlags adds the flags that roll, secure and rekey share.
+func AddFlags(flags *pflag.FlagSet, cancel *bool, stepTimeout *time.Duration, also *[]string) {
+	flags.BoolVar(cancel, "cancel", false, "take the change back, unless a member has begun it")
+	config.DurationVar(flags, stepTimeout, "step-timeout", 15*time.Minute, "maximum time without progress")
+	cluster.AddAlso(flags, also)
+}

@@ -1,0 +1,171 @@
+// Package tlschange changes how a running cluster uses TLS, for secure and rekey.
+package tlschange
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
+	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Flags are the flags of both commands.
+type Flags struct {
+	cancel      bool
+	stepTimeout time.Duration
+	also        []string // groups in other regions, as region=name
+	members     cluster.Flags
+}
+
+// Add adds the flags.
+func (f *Flags) Add(flags *pflag.FlagSet) {
+	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
+	f.members.Add(flags, config.Usage{"group", "auto-scaling group name (default: this instance's)"})
+}
+
+func (f *Flags) config(ctx context.Context, call *command.Call) (config.Config, error) {
+	c, err := f.members.Config(call.Target)
+	if err == nil {
+		err = cluster.NeedGroup(ctx, &c)
+	}
+	return c, err
+}
+
+// change changes how a running cluster uses TLS: it sets tags of the groups, which the daemons read, and shows the progress.
+type change struct {
+	observer  *relay.Observer // if set, it replaces etcd and endpoints
+	etcd      effects.Etcd
+	endpoints []string
+	groups    cluster.Groups
+	rollout   rollout.Rollout
+	*ui.Terminal
+
+	inspect func(context.Context, *states.Member) string // says how a member uses TLS
+	shown   map[string]string                            // the same, by member
+}
+
+// begin finds the groups and the members. The caller calls end after the change.
+func (s *change) begin(ctx context.Context, call *command.Call, c *config.Config, f *Flags, usesTLS bool) (end func(), err error) {
+	if s.groups, err = cluster.OpenGroups(ctx, c.Group, f.also); err != nil {
+		return nil, err
+	}
+	if _, err := s.groups.Describe(ctx); err != nil {
+		return nil, err
+	}
+	s.Terminal, s.shown = call.Terminal, map[string]string{}
+	s.rollout = rollout.Rollout{
+		Tag: s.order, Daemons: rollout.Daemons(c, s.groups, call.Observer == nil), Say: s.Say,
+		Timeout: f.stepTimeout, Pause: time.Second,
+	}
+	if s.observer = call.Observer; s.observer != nil {
+		return func() {}, nil
+	}
+	var client tlsfiles.Source
+	if usesTLS {
+		tls, err := cluster.ClientTLS(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		client = tlsfiles.Fixed(tls)
+	}
+	if s.endpoints = f.members.Endpoints; len(s.endpoints) == 0 {
+		s.endpoints = s.groups.Members(ctx, c, client != nil)
+	}
+	etcd := etcdv3.New(etcdv3.Config{TLS: client})
+	s.etcd = etcd
+	return etcd.Close, nil
+}
+
+// confirmed shows what will happen, and asks for confirmation.
+func (s *change) confirmed(ctx context.Context, plan string) bool {
+	s.Show("Restarts", "%s", plan)
+	return s.Confirm(ctx, "Continue with the group "+s.groups[0].Name+"?")
+}
+
+// order sets the tags that the daemons read.
+func (s *change) order(ctx context.Context, tags map[string]string) error {
+	if err := s.groups.Tag(ctx, tags); err != nil {
+		return err
+	}
+	fmt.Fprintln(s.Out, "The group's tags are set.")
+	_, err := s.announcement().Through(ctx, s.observer)
+	cluster.WarnUnannounced(s.Out, err)
+	return nil
+}
+
+// look reads the member list, and shows each member whose use of TLS has changed.
+func (s *change) look(ctx context.Context) ([]states.Member, error) {
+	list, err := s.members().Through(ctx, s.observer)
+	if err != nil {
+		return nil, err
+	}
+	if len(list.Members) == 0 { // every step would count as done
+		return nil, errors.New("the member list is empty")
+	}
+	for i := range list.Members {
+		m := &list.Members[i]
+		if now := list.TLS[m.ID]; now != "" && s.shown[m.Key()] != now {
+			s.shown[m.Key()] = now
+			fmt.Fprintf(s.Out, "%s  %s: %s\n", time.Now().UTC().Format(time.TimeOnly), m.Key(), now)
+		}
+	}
+	return list.Members, nil
+}
+
+// apply sets tags, if there are any. It returns when the change is done and no member holds the upgrade lock.
+func (s *change) apply(ctx context.Context, tags map[string]string, done func([]states.Member) bool) error {
+	err := s.rollout.Run(ctx, tags, func(ctx context.Context) (rollout.Progress, error) {
+		members, err := s.look(ctx)
+		records, lockErr := s.locks().Through(ctx, s.observer)
+		p := rollout.Progress{Mark: fmt.Sprint(s.shown), Waiting: cmp.Or(err, lockErr)}
+		p.Done = p.Waiting == nil && records.Lock.Owner == "" && done(members)
+		if halted := records.Halt; !p.Done && lockErr == nil && halted.Owner != "" {
+			return p, cli.WithHint(fmt.Errorf("the change failed on %s and is halted: %s", halted.Owner, halted.Why),
+				"fix the cause, clear the halt with etcd-appliance unlock, and run the same command again")
+		}
+		return p, nil
+	})
+	switch {
+	case ctx.Err() != nil:
+		return cli.WithHint(errors.New("interrupted: the daemons continue"), "to watch them, run the same command again")
+	case err != nil && cli.HintOf(err) == "":
+		return cli.WithHint(err, "etcd-appliance status shows what blocks the change; until a member has begun it, --cancel takes it back")
+	}
+	return err
+}
+
+// takeBack sets the tags for what all members still have, as inspect says it.
+func (s *change) takeBack(ctx context.Context, had string, tags map[string]string) error {
+	if s.StopsAt("Sets", "the group's tags back, so that all members keep this: "+had) {
+		return nil
+	}
+	err := s.rollout.TakeBack(ctx, had, tags, func(ctx context.Context) (state rollout.State, err error) {
+		members, err := s.look(ctx)
+		records, lockErr := s.locks().Through(ctx, s.observer)
+		for i := range members {
+			if has := s.shown[members[i].Key()]; has != "" { // a member that is down may be why the change waits
+				state.Members = append(state.Members, has)
+			}
+		}
+		state.IsLocked = records.Lock.Owner != ""
+		return state, cmp.Or(err, lockErr)
+	})
+	if err == nil {
+		fmt.Fprintln(s.Out, "The change is taken back, and no member has changed.")
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+package tlschange
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Secure enables TLS, or with closeHTTP disables plain HTTP.
+func (f *Flags) Secure(ctx context.Context, call *command.Call, closeHTTP bool) error {
+	c, err := f.config(ctx, call)
+	if err != nil {
+		return err
+	}
+	if c.TLS.AuthorityKey == "" {
+		return cli.UsageError(cli.WithHint(errors.New("no CA key specified"), "specify it with --authority-key; docs/identity.md explains how to create it"))
+	}
+	if _, err := connect.Key(ctx, c.TLS.SigningKey()); err != nil {
+		return err
+	}
+	s := securer{target: states.PeersEncrypted, key: c.TLS.AuthorityKey}
+	if closeHTTP {
+		s.target = states.Encrypted
+	}
+	end, err := s.begin(ctx, call, &c, f, closeHTTP) // before that, the members serve HTTP too
+	if err != nil {
+		return err
+	}
+	defer end()
+	if s.inspect = encryptionOf; call.Query != "" {
+		return s.respond(ctx, call.Query)
+	}
+	if f.cancel {
+		return s.cancel(ctx)
+	}
+	return s.run(ctx)
+}
+
+// securer encrypts a cluster.
+type securer struct {
+	change
+	key    string
+	target states.Encryption
+}
+
+func encryptionOf(_ context.Context, m *states.Member) string { return m.Encryption.String() }
+
+func (s *securer) run(ctx context.Context) error {
+	members, err := s.look(ctx)
+	if err != nil {
+		return cli.WithHint(fmt.Errorf("read the member list: %w", err), "a cluster that accepts only TLS is already secured; otherwise specify a running member with --endpoints")
+	}
+	least := leastEncryption(members)
+	if s.target == states.Encrypted && least < states.PeersEncrypted {
+		return cli.WithHint(errors.New("some members do not use peer TLS yet"), "run this command without --close-http first")
+	}
+	if least < states.PeersEncrypted {
+		if err := s.checkVersion(ctx); err != nil {
+			return err
+		}
+	}
+	if least < s.target && !s.confirmed(ctx, s.plan(len(members))) {
+		return ui.ErrCanceled
+	}
+	var tags map[string]string
+	if least < s.target {
+		tags = s.tagsFor(s.target)
+	}
+	if err := s.apply(ctx, tags, func(members []states.Member) bool { return leastEncryption(members) >= s.target }); err != nil {
+		return err
+	}
+	if s.target == states.Encrypted {
+		fmt.Fprintln(s.Out, "The cluster is encrypted, and refuses plain HTTP.")
+	} else {
+		fmt.Fprintln(s.Out, "The members use peer TLS, and clients can use HTTPS. When all clients do, run this command with --close-http.")
+	}
+	return nil
+}
+
+// tagsFor returns the tags that lead to an encryption. The daemons read an empty tag as none.
+func (s *securer) tagsFor(e states.Encryption) map[string]string {
+	switch e {
+	case states.Unencrypted:
+		return map[string]string{effects.PlainHTTPTag: "", effects.KeyTag: ""}
+	case states.Encrypted:
+		return map[string]string{effects.PlainHTTPTag: effects.PlainHTTPClosed, effects.KeyTag: s.key}
+	default:
+		return map[string]string{effects.PlainHTTPTag: effects.PlainHTTPAllowed, effects.KeyTag: s.key}
+	}
+}
+
+// cancel takes back the step that the command line names.
+func (s *securer) cancel(ctx context.Context) error {
+	before := states.Unencrypted
+	if s.target == states.Encrypted {
+		before = states.PeersEncrypted
+	}
+	return s.takeBack(ctx, before.String(), s.tagsFor(before))
+}
+
+// checkVersion returns an error if a member runs a version with which the daemons would only wait.
+func (s *securer) checkVersion(ctx context.Context) error {
+	versions, err := s.versions().Through(ctx, s.observer)
+	if err != nil {
+		return fmt.Errorf("read the members' versions: %w", err)
+	}
+	for endpoint, version := range versions {
+		if version.MinorOf().Less(states.FirstEncryptable) {
+			return cli.WithHint(fmt.Errorf("%s runs etcd %s, but enabling TLS on a running cluster requires %s or later", endpoint, version, states.FirstEncryptable),
+				fmt.Sprintf("upgrade it first: etcd-appliance roll --to %s", states.FirstEncryptable))
+		}
+	}
+	return nil
+}
+
+// plan says what will happen.
+func (s *securer) plan(members int) string {
+	if s.target == states.Encrypted {
+		return fmt.Sprintf("each of the %d members once, one at a time, leader last. Clients that use HTTP lose access.", members)
+	}
+	return fmt.Sprintf("each of the %d members twice, one at a time, leader last. Clients that use HTTP are not affected.\nThe key is %s.", members, s.key)
+}
+
+// leastEncryption returns the lowest encryption stage among the members.
+func leastEncryption(members []states.Member) states.Encryption {
+	least := states.Encrypted
+	for i := range members {
+		least = min(least, members[i].Encryption)
+	}
+	return least
+}

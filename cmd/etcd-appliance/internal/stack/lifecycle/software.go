@@ -1,0 +1,161 @@
+package lifecycle
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/etcdflags"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/release"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+)
+
+// software is the release of a stack. One that has a source is built only when it is needed.
+type software struct {
+	arch    string
+	source  *release.Source
+	archive *release.Archive
+}
+
+// openSoftware finds a release, and checks that it fits the parameters. The caller closes it.
+func (s *Session) openSoftware(ctx context.Context, location string, t *instanceType, etcd string) (w *software, err error) {
+	w, minors := &software{arch: t.arch}, release.Minors
+	if location == OwnRelease {
+		w.source, err = release.OwnSource(s.Version)
+	} else if w.archive, err = release.Open(ctx, location); err == nil {
+		w.arch, minors = w.archive.Arch, w.archive.Minors
+	}
+	switch {
+	case err != nil:
+	case w.arch != t.arch:
+		err = refuse("change --release or --instance-type", "the release is for %s, and %s is %s", w.arch, t.name, t.arch)
+	case !slices.ContainsFunc(minors, func(minor string) bool { return strings.HasPrefix(etcd+".", minor+".") }):
+		err = refuse("change --etcd-version", "the release has etcd %s, and not %s", list(minors), etcd)
+	}
+	if err != nil {
+		w.close()
+		return nil, err
+	}
+	return w, nil
+}
+
+func (w *software) close() {
+	if w != nil && w.archive != nil {
+		w.archive.Close()
+	}
+}
+
+// versions returns the release's versions of etcd, with their patches if those are known.
+func (w *software) versions() (list []string) {
+	switch {
+	case w == nil:
+		return nil
+	case w.source == nil:
+		return w.archive.Minors
+	}
+	for _, server := range etcdflags.Servers() {
+		list = append(list, server.Version.String())
+	}
+	return list
+}
+
+func (w *software) String() string {
+	if w.source != nil {
+		return fmt.Sprintf("%s for %s, built on this machine", w.source.Version, w.arch)
+	}
+	return fmt.Sprintf("for %s, with the SHA-256 checksum %s", w.arch, w.archive.SHA256)
+}
+
+// releases returns the bucket for the releases of all clusters in this account and region. A copy
+// there keeps the launch of a replacement independent of other servers. A stack keeps the bucket that
+// [creation.upload] has chosen.
+func (s *Session) releases(p parameters) string {
+	usual := "etcd-appliance-" + s.caller.AccountID + "-" + s.aws.Region
+	if m := regexp.MustCompile(`^s3://(` + usual + `-[a-z2-7]{8})/`).FindStringSubmatch(p["Source"]); m != nil {
+		return m[1]
+	}
+	return usual
+}
+
+// prepare builds the release if necessary, and sets the parameters that name it.
+func (s *Session) prepare(ctx context.Context, w *software, p parameters) (err error) {
+	if w.archive == nil {
+		s.say("Building the release. The first time, this takes a few minutes.")
+		if w.archive, err = w.source.Build(ctx, w.arch, func(line string) { s.say("  %s", line) }); err != nil {
+			return err
+		}
+	}
+	if p["SourceSha256"] != w.archive.SHA256 { // another URL of the same file would replace the instances
+		p["Source"], p["SourceSha256"] = fmt.Sprintf("s3://%s/%s/%s.tar.gz", s.releases(p), p["StackVersion"], w.archive.SHA256), w.archive.SHA256
+	}
+	return nil
+}
+
+// forS3 is an option of S3 clients: a custom endpoint has no host names for buckets.
+func forS3(o *s3.Options) { o.UsePathStyle = o.BaseEndpoint != nil }
+
+// upload stores the release where the parameters expect it.
+func (s *Session) upload(ctx context.Context, w *software, p parameters) error {
+	bucket := s.releases(p)
+	key, isOurs := strings.CutPrefix(p["Source"], "s3://"+bucket+"/")
+	if !isOurs {
+		return nil
+	}
+	in := &s3.CreateBucketInput{Bucket: &bucket}
+	if s.aws.Region != "us-east-1" { // which S3 refuses as a constraint
+		in.CreateBucketConfiguration = &types.CreateBucketConfiguration{LocationConstraint: types.BucketLocationConstraint(s.aws.Region)}
+	}
+	if _, err := s3.NewFromConfig(s.aws, forS3).CreateBucket(ctx, in); err != nil && !hasCode(err, "BucketAlreadyOwnedByYou") && !isDenied(err) {
+		hint := "run the command again"
+		if hasCode(err, "BucketAlreadyExists") {
+			hint = "upload the release yourself, and set Source and SourceSha256"
+		}
+		return refuse(hint, "create the bucket %s: %w", bucket, err)
+	}
+	size, err := w.archive.File.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	s.say("Uploading the release (%d MB) to s3://%s", size/1e6, bucket)
+	if err := archive.WhileMoving(ctx, archive.OperatorStall, func(ctx context.Context, m archive.Movement) error {
+		_, err := s3.NewFromConfig(s.aws, forS3).PutObject(ctx, &s3.PutObjectInput{
+			Bucket: &bucket, Key: &key, Body: io.NewSectionReader(m.ReaderAt(w.archive.File), 0, size), ExpectedBucketOwner: aws.String(s.caller.AccountID),
+		})
+		return err
+	}); err != nil {
+		return refuse("run the command again", "upload the release to %s: %w", bucket, err)
+	}
+	return nil
+}
+
+// upload chooses another bucket if another account has the usual name, which anyone can predict.
+func (c *creation) upload(ctx context.Context) error {
+	p := c.parameters
+	err := c.Session.upload(ctx, c.software, p)
+	if !hasCode(err, "BucketAlreadyExists") {
+		return err
+	}
+	taken := c.releases(p)
+	c.say("The bucket %s belongs to another account, so the release gets another one.", taken)
+	p["Source"] = strings.Replace(p["Source"], taken, taken+"-"+strings.ToLower(rand.Text()[:8]), 1)
+	return c.Session.upload(ctx, c.software, p)
+}
+
+// imageFor returns Amazon Linux's parameter for an architecture, and any other parameter unchanged.
+func imageFor(parameter, arch string) string {
+	if !strings.HasPrefix(parameter, "/aws/service/ami-amazon-linux-latest/") {
+		return parameter
+	}
+	if arch == "arm64" {
+		return strings.Replace(parameter, "x86_64", "arm64", 1)
+	}
+	return strings.Replace(parameter, "arm64", "x86_64", 1)
+}
