@@ -88,61 +88,91 @@ func (f Finding) String() string {
 // nearest one that it still has. It calls found for each difference. Cluster IDs and revisions alone
 // prove nothing: a server that was started with --force-new-cluster uses the same ones for other data.
 func (c *Contents) Compare(ctx context.Context, cluster Past, found func(Missing)) (Finding, error) {
-	state, err := cluster.State(ctx)
-	if err != nil {
-		return Finding{}, err
-	}
-	at, err := nearest(ctx, cluster, min(c.Revision, state.Revision), state.Revision)
-	if err != nil {
-		return Finding{}, err
-	}
-	j, err := newJudge(ctx, c, cluster, at)
-	if err != nil {
-		return Finding{}, err
-	}
-	f := Finding{Alone: c.Members == 1}
-	note := func(d Difference, unsure bool) error {
-		if c.Ignore != "" && strings.HasPrefix(d.Key, c.Ignore) {
-			return nil
+	p := &comparison{Contents: c, cluster: cluster, found: found, noted: map[string]bool{}}
+	p.finding.Alone = c.Members == 1
+	// The nearest revision is the first that a compaction removes. Then the next one serves as well.
+	err := p.pass(ctx)
+	for n := 0; errors.Is(err, ErrCompacted); n++ {
+		if n == mostCompactions {
+			return Finding{}, fmt.Errorf("the cluster compacts its history faster than its keys can be read: %w", err)
 		}
-		m := Missing{Difference: d, Unsure: unsure}
-		switch isOurs, err := j.explain(ctx, &m); {
-		case !isOurs:
-			return err
-		case m.Cause != CauseWrite:
-			f.Differing++
-		case m.Unsure:
-			f.Unknown = fmt.Sprintf("the cluster has compacted revision %d", c.Revision)
-		default:
-			f.Missing++
-		}
-		found(m)
-		return nil
+		err = p.pass(ctx)
+	}
+	if err != nil {
+		return Finding{}, err
+	}
+	return p.finding, nil
+}
+
+// mostCompactions is how many may interrupt a comparison.
+const mostCompactions = 5
+
+// comparison is what the passes of [Contents.Compare] have found.
+type comparison struct {
+	*Contents
+	cluster Past
+	found   func(Missing)
+	finding Finding
+	noted   map[string]bool // the keys that found has got
+}
+
+// pass compares all keys at one revision.
+func (c *comparison) pass(ctx context.Context) error {
+	state, err := c.cluster.State(ctx)
+	if err != nil {
+		return err
+	}
+	at, err := nearest(ctx, c.cluster, min(c.Revision, state.Revision), state.Revision)
+	if err != nil {
+		return err
+	}
+	j, err := newJudge(ctx, c.Contents, c.cluster, at)
+	if err != nil {
+		return err
 	}
 	var failed error
 	unseen := maps.Clone(c.Records)
-	err = cluster.Range(ctx, at, func(now *mvccpb.KeyValue) bool {
+	err = c.cluster.Range(ctx, at, func(now *mvccpb.KeyValue) bool {
 		key, later := string(now.GetKey()), now.GetModRevision() > c.Revision
 		then := c.Get(key)
 		delete(unseen, key)
 		if then == nil && !later || then != nil && !bytes.Equal(then.GetValue(), now.GetValue()) {
-			failed = note(Difference{Key: key, Now: now, Then: then}, later)
+			failed = c.note(ctx, j, Missing{Difference: Difference{Key: key, Now: now, Then: then}, Unsure: later})
 		}
 		return failed == nil
 	})
 	if err := cmp.Or(err, failed); err != nil {
-		return Finding{}, err
+		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(unseen)) {
-		if err := note(Difference{Key: key, Then: c.Get(key)}, at > c.Revision); err != nil {
-			return Finding{}, err
+		if err := c.note(ctx, j, Missing{Difference: Difference{Key: key, Then: c.Get(key)}, Unsure: at > c.Revision}); err != nil {
+			return err
 		}
 	}
 	has := auth{max(state.AuthRevision, 1), state.AuthEnabled} // some versions count from 1
 	if (auth{c.AuthRevision, c.AuthEnabled}).follows(has) {
-		f.Unknown = "it has later changes of users or roles"
+		c.finding.Unknown = "it has later changes of users or roles"
 	}
-	return f, nil
+	return nil
+}
+
+func (c *comparison) note(ctx context.Context, j *judge, m Missing) error {
+	if c.noted[m.Key] || c.Ignore != "" && strings.HasPrefix(m.Key, c.Ignore) {
+		return nil
+	}
+	switch isOurs, err := j.explain(ctx, &m); {
+	case !isOurs:
+		return err
+	case m.Cause != CauseWrite:
+		c.finding.Differing++
+	case m.Unsure:
+		c.finding.Unknown = fmt.Sprintf("the cluster has compacted revision %d", c.Revision)
+	default:
+		c.finding.Missing++
+	}
+	c.noted[m.Key] = true
+	c.found(m)
+	return nil
 }
 
 // nearest returns the first revision between two that is not compacted. etcd's error does not say

@@ -114,3 +114,37 @@ func TestCompare_TellsWritesFromOtherDifferences(t *testing.T) {
 		}
 	}
 }
+
+// compacting compacts its history when a request for a page of keys is due, as Kubernetes does
+// every five minutes.
+type compacting struct {
+	script
+	keys, to int64 // it compacts up to a revision after it has returned that many keys
+}
+
+func (c *compacting) Range(ctx context.Context, revision int64, each func(*mvccpb.KeyValue) bool) error {
+	var isGone bool
+	err := c.script.Range(ctx, revision, func(kv *mvccpb.KeyValue) bool {
+		if c.keys--; c.keys < 0 {
+			c.compacted = c.to
+		}
+		isGone = revision < c.compacted
+		return !isGone && each(kv)
+	})
+	if isGone {
+		return ErrCompacted
+	}
+	return err
+}
+
+func TestCompare_ContinuesAfterCompaction(t *testing.T) {
+	kept := script{steps: "a=1 b=1 c=1 d=9 a=9"}
+	for keys := range int64(12) {
+		cluster := &compacting{script{steps: "a=1 b=1 c=1 d=1 x=1 y=1 z=1"}, keys, 8}
+		var got []string
+		f, err := kept.contents().Compare(t.Context(), cluster, func(m Missing) { got = append(got, m.Key) })
+		if err != nil || strings.Join(got, " ") != "a d" || f.Missing != 2 {
+			t.Errorf("compacted after %d keys: found %q; it %v: %v", keys, got, f, err)
+		}
+	}
+}
