@@ -53,6 +53,7 @@ func TestParse_FindsWhatTheLineDoes(t *testing.T) {
 		{"defrag", "defrag", "changes each"},
 		{"defrag --endpoints a:1", "defrag --endpoints=a:1", "changes"},
 		{"ETCDCTL_WRITE_OUT=json ETCDCTL_ENDPOINTS=b:1 ETCDCTL_KEY=k get a", "get a --write-out=json", "data"},
+		{"ETCDCTL_DISCOVERY_SRV=other.invalid get a", "get a", "data"},
 		{"ETCDCTL_WRITE_OUT=json get a -w fields", "get a --write-out=fields", "data"},
 		{"ETCDCTL_WATCH_KEY=a watch -- echo", "watch a -- echo", "data"},
 	} {
@@ -138,5 +139,13 @@ func TestReadInput_HasALimit(t *testing.T) {
 		if _, err := ReadInput(strings.NewReader(strings.Repeat("x", size))); (err == nil) != fits {
 			t.Errorf("%d bytes: %v", size, err)
 		}
+	}
+}
+
+// etcdctl prefers the SRV records of that domain to its endpoints.
+func TestEnvironment_DropsDiscoveryOfAnotherCluster(t *testing.T) {
+	t.Setenv("ETCDCTL_DISCOVERY_SRV", "other.invalid")
+	if env := environment(nil, map[string]string{}); slices.Contains(env, "ETCDCTL_DISCOVERY_SRV=other.invalid") {
+		t.Error("etcdctl would connect to the cluster of that domain")
 	}
 }

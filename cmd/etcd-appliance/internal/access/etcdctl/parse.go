@@ -108,7 +108,7 @@ func (l *Line) addFlags(cmd *cobra.Command, list string) {
 func (l *Line) readVariables(root *cobra.Command, getenv func(string) string) {
 	root.PersistentFlags().VisitAll(func(f *pflag.Flag) {
 		value := getenv(variable(f.Name))
-		if value != "" && !f.Changed && !slices.Contains(fileFlags, f.Name) && f.Name != "endpoints" && f.Name != "help" {
+		if value != "" && !f.Changed && !slices.Contains(slices.Concat(fileFlags, targetFlags), f.Name) && f.Name != "help" {
 			l.flags = append(l.flags, flag{name: f.Name, value: value, isVariable: true})
 		}
 	})

@@ -90,6 +90,7 @@ func (l *Line) needsRoot(endpoints []string) bool {
 // may be another cluster's. etcdctl exits if a flag is both typed and in a variable.
 func environment(typed []flag, values map[string]string) []string {
 	values["watch-key"], values["watch-range-end"] = "", "" // they are among the arguments
+	values["discovery-srv"] = ""                            // see targetFlags
 	for _, f := range typed {
 		values[f.name] = ""
 	}

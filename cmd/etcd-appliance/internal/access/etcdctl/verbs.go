@@ -101,6 +101,8 @@ var verbs = []verb{
 var (
 	// secretFlags have a password or a token, or make etcdctl prompt for one.
 	secretFlags = []string{"user", "password", "auth-jwt-token", "new-user-password", "dest-user", "dest-password"}
+	// targetFlags select the members. etcdctl prefers a domain's SRV records to its endpoints.
+	targetFlags = []string{"endpoints", "discovery-srv"}
 	// fileFlags name files of the caller's machine.
 	fileFlags = []string{"cacert", "cert", "key"}
 )
