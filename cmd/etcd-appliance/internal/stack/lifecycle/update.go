@@ -380,7 +380,7 @@ func (u *update) stage(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, step := range []func(context.Context) error{u.checkSizeAgain, u.observe, u.checkHealth, u.awaitPermission} {
+	for _, step := range []func(context.Context) error{u.checkSizeAgain, u.observe, u.checkReadable, u.checkHealth, u.awaitPermission} {
 		if err := step(ctx); err != nil {
 			return err
 		}

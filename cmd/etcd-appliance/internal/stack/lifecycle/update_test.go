@@ -15,6 +15,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -129,6 +130,16 @@ func TestUpdate_RefusesWhatHasBecomeUnsafeDuringThePrompt(t *testing.T) {
 	d.running("InstanceCount=1", "Tls=off", "CloudWatch=off")
 	d.session.Out = actAt{&d.out, "are all replaced", func() { d.scale(5) }}
 	d.expect(d.update(set("InstanceType=m7i.large")), "!are all replaced.*no quorum of the current 5")
+	if k := d.stack(); k.LastUpdatedTime != nil {
+		t.Errorf("the stack is %s", k.StackStatus)
+	}
+}
+
+func TestUpdate_RefusesIfStatusBecomesUnreadableDuringThePrompt(t *testing.T) {
+	d := newDesk(t)
+	d.running("Tls=off")
+	d.session.Out = actAt{&d.out, "are all replaced", func() { d.failing.Store("GetLogEvents", awsfake.Error("AccessDeniedException", "no")) }}
+	d.expect(d.update(set("InstanceType=m7i.large")), "!are all replaced.*cannot read the status of prod")
 	if k := d.stack(); k.LastUpdatedTime != nil {
 		t.Errorf("the stack is %s", k.StackStatus)
 	}
