@@ -4,19 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access/etcdctl"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
@@ -143,30 +143,17 @@ func (e *etcdctlCall) send(ctx context.Context, c *command.Call) error {
 	return c.Send(ctx, c.Out, slices.Concat(own, e.line.Words()))
 }
 
-// readInput leaves the read running after an interruption, because a read cannot be canceled.
+// readInput returns the standard input that is sent with the line.
 func readInput(ctx context.Context, c *command.Call) ([]byte, error) {
-	if isTyped(c.In) {
+	if files.IsTerminal(c.In) {
 		c.Note("type the input for etcdctl, and end it with Ctrl-D")
 	}
 	defer ui.Hush(ctx)()
-	var input []byte
-	read := make(chan error, 1)
-	go func() {
-		var err error
-		input, err = etcdctl.ReadInput(c.In)
-		read <- err
-	}()
-	select {
-	case err := <-read:
-		return input, err
-	case <-ctx.Done():
+	input, err := wait.UnlessInterrupted(ctx, func() ([]byte, error) { return etcdctl.ReadInput(c.In) })
+	if ctx.Err() != nil {
 		return nil, ui.ErrCanceled
 	}
-}
-
-func isTyped(in io.Reader) bool {
-	file, ok := in.(*os.File)
-	return ok && term.IsTerminal(int(file.Fd()))
+	return input, err
 }
 
 // confirm returns nil if the line is to run.
@@ -174,7 +161,7 @@ func (e *etcdctlCall) confirm(ctx context.Context, c *command.Call, isRecorded b
 	if !isRecorded && !e.line.Changes() && !c.DryRun {
 		return nil
 	}
-	if e.line.ReadsInput() && !c.Yes && !c.DryRun && !isTyped(c.In) {
+	if e.line.ReadsInput() && !c.Yes && !c.DryRun && !files.IsTerminal(c.In) {
 		return cli.UsageError(cli.WithHint(errors.New("standard input is for etcdctl "+e.line.Verb()+", so it cannot answer the prompt"),
 			"add --yes; --dry-run shows the plan"))
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -34,7 +35,7 @@ type Input struct {
 
 // Open reads an input to its end. A stream is kept in a file without a name in a directory.
 func Open(ctx context.Context, name string, stdin io.Reader, dir string) (*Input, error) {
-	return unlessInterrupted(ctx, func() (*Input, error) {
+	return wait.UnlessInterrupted(ctx, func() (*Input, error) {
 		if IsStandardInput(name) {
 			return spool("standard input", stdin, dir)
 		}
@@ -51,7 +52,7 @@ func Open(ctx context.Context, name string, stdin io.Reader, dir string) (*Input
 }
 
 func spool(name string, stream io.Reader, dir string) (*Input, error) {
-	if isTerminal(stream) {
+	if IsTerminal(stream) {
 		return nil, cli.UsageError(cli.WithHint(errors.New("binary data is not read from a terminal"), "name a file, or redirect the input"))
 	}
 	file, err := archive.TempFile(dir)

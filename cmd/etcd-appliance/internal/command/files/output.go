@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 )
@@ -64,7 +65,7 @@ func Create(ctx context.Context, name string, stdout io.Writer) (*Output, error)
 		return nil, err
 	}
 	o.file.IsNew = true
-	if isTerminal(o.stream) {
+	if IsTerminal(o.stream) {
 		o.Close()
 		return nil, cli.UsageError(cli.WithHint(errors.New("binary data is not written to a terminal"), "name a file, or redirect the output"))
 	}
@@ -93,7 +94,7 @@ func open(ctx context.Context, name string, stdout io.Writer) (*Output, error) {
 	case err == nil && info.IsDir() || strings.HasSuffix(name, "/"):
 		return nil, cli.WithHint(fmt.Errorf("%s names a directory", name), "name a file in it")
 	case err == nil && (!info.Mode().IsRegular() || descriptor.MatchString(name)):
-		o.opened, err = unlessInterrupted(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0) })
+		o.opened, err = wait.UnlessInterrupted(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0) })
 		o.stream = o.opened
 		return o, err
 	}
@@ -117,7 +118,7 @@ func (o *Output) Dir() string {
 // Write writes all content. After an error there is no new file, but a stream can have a part.
 func (o *Output) Write(ctx context.Context, fill func(io.Writer) error) error {
 	write := func(to io.Writer) error {
-		_, err := unlessInterrupted(ctx, func() (any, error) { return nil, fill(to) })
+		_, err := wait.UnlessInterrupted(ctx, func() (any, error) { return nil, fill(to) })
 		return err
 	}
 	if !o.IsStream() {
@@ -143,25 +144,8 @@ func explain(err error) error {
 	return err
 }
 
-func isTerminal(stream any) bool {
+// IsTerminal reports whether an input or an output is a terminal.
+func IsTerminal(stream any) bool {
 	file, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
-}
-
-// unlessInterrupted leaves a call running after Ctrl-C, because one that waits for the other end of
-// a pipe cannot be canceled.
-func unlessInterrupted[T any](ctx context.Context, call func() (T, error)) (none T, err error) {
-	var value T
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		value, err = call()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return value, err
-	case <-ctx.Done():
-		return none, ctx.Err()
-	}
 }

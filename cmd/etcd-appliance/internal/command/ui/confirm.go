@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 )
 
 // mostAttempts ends the questions to a pipe that never runs dry.
@@ -28,8 +29,7 @@ type prompt struct {
 	target string // precedes the question
 }
 
-// ask is the only way to an answer, so every prompt begins with its target. An interruption is a
-// no, and leaves read running, because a read cannot be canceled.
+// ask is the only way to an answer, so every prompt begins with its target. An interruption is a no.
 func (t *Terminal) ask(ctx context.Context, read func(prompt) bool) (yes bool) {
 	if t.run.answers == nil {
 		t.run.answers = bufio.NewScanner(t.In)
@@ -41,12 +41,7 @@ func (t *Terminal) ask(ctx context.Context, read func(prompt) bool) (yes bool) {
 		p.target = t.Identify(ctx).String() + ": "
 	}
 	defer Hush(ctx)()
-	answer := make(chan bool, 1)
-	go func() { answer <- read(p) }()
-	select {
-	case yes = <-answer:
-	case <-ctx.Done():
-	}
+	yes, _ = wait.UnlessInterrupted(ctx, func() (bool, error) { return read(p), nil })
 	t.run.isConfirmed, t.run.isDeclined = t.run.isConfirmed || yes, t.run.isDeclined || !yes
 	return yes
 }

@@ -68,3 +68,21 @@ func Sleep(ctx context.Context, d time.Duration) error {
 		return nil
 	}
 }
+
+// UnlessInterrupted returns the result of a call, or the error of a context that ends first. It then
+// leaves the call running: one that waits for a terminal or a pipe cannot be canceled.
+func UnlessInterrupted[T any](ctx context.Context, call func() (T, error)) (none T, err error) {
+	var value T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		value, err = call()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
