@@ -15,6 +15,9 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 )
 
+// ErrNoLogGroup means that a cluster has no --log-group.
+var ErrNoLogGroup = errors.New("the daemons send nothing to CloudWatch")
+
 // View is a cluster at one moment. The survey judges it, because the daemon's page and its metrics
 // need the same judgement without this package's clients.
 type View struct {
@@ -37,7 +40,7 @@ type Source struct {
 // View reads the cluster. It prefers the first live survey that has members to CloudWatch.
 func (s *Source) View(ctx context.Context) (*View, error) {
 	live, liveErr := s.survey(ctx)
-	v, sentErr := &View{Survey: live}, errors.New("the daemons send nothing to CloudWatch")
+	v, sentErr := &View{Survey: live}, ErrNoLogGroup
 	if s.LogGroup != "" {
 		v.sent, sentErr = cloudwatch.OpenWith(s.AWS, s.LogGroup).Statuses(ctx)
 	}

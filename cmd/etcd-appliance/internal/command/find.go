@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -93,7 +92,7 @@ func (c *Call) locate(ctx context.Context) (notHere, err error) {
 	case (place == Members || place == Host) && !hasInstances:
 		return nil, cli.WithHint(fmt.Errorf("%s has no running instances", s.Group), "etcd-appliance events shows what happened")
 	case place == LogGroup && !outlives && hasInstances:
-		return look.ErrNoLogGroup, nil
+		return cluster.ErrNoLogGroup, nil
 	case place == Host:
 		return errors.New("this command requires access to an instance's disk"), nil
 	case place == Members && !s.HasRoute(ctx, &settings):

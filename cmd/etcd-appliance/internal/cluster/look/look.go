@@ -57,7 +57,7 @@ func InCloudWatch(stack *cluster.Stack, c *config.Config) Surveyor {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		if c.LogGroup == "" {
-			return nil, ExplainLog(stack, ErrNoLogGroup)
+			return nil, ExplainLog(stack, cluster.ErrNoLogGroup)
 		}
 		source, err := Source(ctx, c)
 		if err != nil {
@@ -81,13 +81,10 @@ func Source(ctx context.Context, c *config.Config) (*cluster.Source, error) {
 	return &cluster.Source{AWS: settings, Group: c.Group, LogGroup: c.LogGroup}, err
 }
 
-// ErrNoLogGroup means that a cluster has no --log-group.
-var ErrNoLogGroup = errors.New("the daemons send nothing to CloudWatch")
-
 // OpenLog opens the log group of a cluster.
 func OpenLog(ctx context.Context, c *config.Config) (*cloudwatch.Group, error) {
 	if c.LogGroup == "" {
-		return nil, ErrNoLogGroup
+		return nil, cluster.ErrNoLogGroup
 	}
 	return cloudwatch.Open(ctx, c.LogGroup)
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"os/signal"
-	"sync"
 	"syscall"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
@@ -95,7 +95,7 @@ func (c *Command) run(ctx context.Context, members *tls.Config, do func(context.
 	p := operation.Ports{
 		Name: c.Cluster, PeerPort: c.Config.PeerPort, PeerTLS: c.Config.TLS.Peers.Cert != "",
 		Claim: claim, Regions: connect.Regions(c.Config, nil), AllRegions: len(c.Config.ActiveRegions) > 0, AbandonSilent: c.AbandonSilent,
-		Etcd: etcd, Peers: peers, Copies: h.copies, Host: h, Person: terminal, Clock: archive.SystemClock{}, Parallel: parallel,
+		Etcd: etcd, Peers: peers, Copies: h.copies, Host: h, Person: terminal, Clock: archive.SystemClock{}, Parallel: clusterview.Parallel,
 		ClientURL: func(address string) string { return cluster.ClientURL(c.Config, address) },
 	}
 	if p.Regions == nil {
@@ -119,12 +119,4 @@ func explain(ctx context.Context, err error) error {
 		return cluster.ExplainArchive(err)
 	}
 	return cli.WithHint(err, cluster.AccessHint(ctx, err, refusal.Hint, refusal.Silent...))
-}
-
-func parallel(n int, f func(int)) {
-	var all sync.WaitGroup
-	for i := range n {
-		all.Go(func() { f(i) })
-	}
-	all.Wait()
 }

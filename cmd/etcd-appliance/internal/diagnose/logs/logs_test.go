@@ -35,21 +35,30 @@ func TestConsole_ShowsTheEndOfABoot(t *testing.T) {
 	}
 }
 
-func TestReader_ShowsEachLineOnce(t *testing.T) {
+// newLog returns a log group, and a function that adds a line of i-a with this time.
+func newLog(t *testing.T, at int64) (_ *cloudwatch.Group, put func(line string)) {
 	instancetest.AtDesk(t)
 	settings, err := cluster.AWSSettings(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, name, at := cloudwatchlogs.NewFromConfig(settings), aws.String("group"), time.Now().UnixMilli()
+	client, name := cloudwatchlogs.NewFromConfig(settings), aws.String("group")
 	client.CreateLogGroup(t.Context(), &cloudwatchlogs.CreateLogGroupInput{LogGroupName: name})
 	client.CreateLogStream(t.Context(), &cloudwatchlogs.CreateLogStreamInput{LogGroupName: name, LogStreamName: aws.String("i-a")})
-	var out strings.Builder
-	r := Reader{Request: Request{Instances: []string{"i-a", "i-b"}, Lines: 10, Level: zerolog.WarnLevel}, Group: cloudwatch.OpenWith(settings, *name), Out: &out}
-	for _, line := range []string{`{"level":"warn","message":"a\u001b[2J"}`, `{"level":"info","message":"b"}`, `{"level":"error","message":"c","revision":176722598800036}`} {
+	return cloudwatch.OpenWith(settings, *name), func(line string) {
 		client.PutLogEvents(t.Context(), &cloudwatchlogs.PutLogEventsInput{
 			LogGroupName: name, LogStreamName: aws.String("i-a"), LogEvents: []types.InputLogEvent{{Timestamp: &at, Message: &line}},
 		})
+	}
+}
+
+func TestReader_ShowsEachLineOnce(t *testing.T) {
+	at := time.Now().UnixMilli()
+	group, put := newLog(t, at)
+	var out strings.Builder
+	r := Reader{Request: Request{Instances: []string{"i-a", "i-b"}, Lines: 10, Level: zerolog.WarnLevel}, Group: group, Out: &out}
+	for _, line := range []string{`{"level":"warn","message":"a\u001b[2J"}`, `{"level":"info","message":"b"}`, `{"level":"error","message":"c","revision":176722598800036}`} {
+		put(line)
 		if silent, err := r.Print(t.Context()); err != nil || !slices.Equal(silent, []string{"i-b"}) {
 			t.Fatalf("got %v and %v, want that i-b has no log", silent, err)
 		}
@@ -61,23 +70,15 @@ func TestReader_ShowsEachLineOnce(t *testing.T) {
 }
 
 func TestReader_ReportsOmittedLines(t *testing.T) {
-	instancetest.AtDesk(t)
-	settings, err := cluster.AWSSettings(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	client, name, at := cloudwatchlogs.NewFromConfig(settings), aws.String("group"), time.Now().UnixMilli()
-	client.CreateLogGroup(t.Context(), &cloudwatchlogs.CreateLogGroupInput{LogGroupName: name})
-	client.CreateLogStream(t.Context(), &cloudwatchlogs.CreateLogStreamInput{LogGroupName: name, LogStreamName: aws.String("i-a")})
+	at := time.Now().UnixMilli()
+	group, put := newLog(t, at)
 	for _, line := range []string{`{"message":"first"}`, `{"message":"second"}`} {
-		client.PutLogEvents(t.Context(), &cloudwatchlogs.PutLogEventsInput{
-			LogGroupName: name, LogStreamName: aws.String("i-a"), LogEvents: []types.InputLogEvent{{Timestamp: &at, Message: &line}},
-		})
+		put(line)
 	}
 	for lines, want := range map[int]bool{1: true, 2: false, 3: false} {
 		var out strings.Builder
 		isCut := false
-		r := Reader{Request: Request{Instances: []string{"i-a"}, Lines: lines}, Group: cloudwatch.OpenWith(settings, *name), Out: &out}
+		r := Reader{Request: Request{Instances: []string{"i-a"}, Lines: lines}, Group: group, Out: &out}
 		r.Omitted = func(string, int) { isCut = true }
 		if _, err := r.Print(t.Context()); err != nil || isCut != want || strings.Contains(out.String(), "first") == want || !strings.Contains(out.String(), "second") {
 			t.Errorf("with %d lines: %q, omitted: %t, %v", lines, &out, isCut, err)
