@@ -55,7 +55,7 @@ type Upkeep struct {
 	CompactedAt    time.Time
 	DefragmentedAt time.Time // when etcd was last asked to defragment the database while it serves
 	FutileSince    time.Time // the first of those requests since the file last became smaller
-	Helped         uint64    // the last member that this daemon has defragmented in place of its own
+	Helped         uint64    // the last member that this daemon has defragmented for that member's daemon
 	HelpedAt       time.Time
 	DisarmedAt     time.Time // when an alarm was last disarmed
 	YieldedAt      time.Time // when this member last moved its leadership, or tried to

@@ -67,7 +67,7 @@ fields, one "differs" line per other key, and a summary line.`,
 		ui.WaitsFor(ctx, "the comparison")
 		return d.run(ctx, c.Args[0])
 	})
-	cmd.Flags().AddFlagSet(inherited) // its --data-dir is also that of the connection
+	cmd.Flags().AddFlagSet(inherited) // the connection uses the same --data-dir
 	d.etcd.Add(cmd.Flags())
 	cmd.Flags().IntVar(&d.limit, "limit", 100, "maximum number of keys to show; -1 for all, the default with --json")
 	return cmd

@@ -9,7 +9,7 @@ import (
 // The daemon learns from a server's output why it has ended, for example that its log is damaged.
 // So no setting of the operator may keep that from the output.
 
-// levels are those of etcd's log from 3.4 on, the lowest first (go.uber.org/zap/zapcore Level).
+// levels are etcd's log levels from 3.4 on, the lowest first (go.uber.org/zap/zapcore Level).
 var levels = []string{"debug", "info", "warn", "error", "dpanic", "panic", "fatal"}
 
 // rank returns the position of a level in levels, or -1.

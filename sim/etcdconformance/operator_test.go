@@ -81,7 +81,7 @@ func (o realOperator) downgrade(target states.MinorVersion) error {
 	return err
 }
 
-// smallQuota is that of a [testCase] that is small.
+// smallQuota is the quota of a small [testCase].
 const smallQuota = 8 << 20
 
 // fill continues until the file of its own server is full. Another one, with more free pages, can

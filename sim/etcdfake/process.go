@@ -30,8 +30,9 @@ type process struct {
 	lags      bool // it applies no entries
 	lingers   bool // it was removed, and does nothing more, but its peer port answers
 
-	// flagged are the members that a joining server lists until it has data: those of --initial-cluster,
-	// all as voters, with the IDs of its peer's list (membership.ValidateClusterAndAssignIDs).
+	// flagged are the members that a joining server lists until it has data. They come from
+	// --initial-cluster, all as voters, with the IDs of its peer's list
+	// (membership.ValidateClusterAndAssignIDs).
 	flagged []states.Member
 
 	// As part of its cluster, see raft.go.

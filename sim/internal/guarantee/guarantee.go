@@ -145,7 +145,7 @@ const (
 )
 
 // Of returns the name and the limits of failures at the same time. One failure takes the quorum
-// too, if it is that of an availability zone with most voters.
+// too, if it hits an availability zone with most voters.
 func Of(failures []*Row, takesQuorum, hasDeadHost bool) (string, Limits) {
 	first := failures[0]
 	if len(failures) == 1 && (!takesQuorum || first.Takes >= Majority) {

@@ -240,7 +240,7 @@ func (s *shop) failsPlainUpdate(t *testing.T) {
 }
 
 // losesTwoHosts takes the leader too, so that the survivor can lack the last writes. EC2 still calls
-// both instances running, and nobody types a command that changes anything.
+// both instances running, and no operator runs a command that changes anything.
 func (s *shop) losesTwoHosts(t *testing.T) {
 	s.settles(t, patience)
 	dead := []*machine.Machine{s.leader(t), s.follower(t)}

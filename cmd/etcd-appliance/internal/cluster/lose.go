@@ -32,7 +32,7 @@ type Loss struct {
 type tally struct {
 	voters  int
 	healthy int // others that stay
-	proven  int // those of them whose health is recent
+	proven  int // healthy ones whose last check is recent
 	oldest  time.Duration
 	votes   bool // the instance does, or can at any moment
 }

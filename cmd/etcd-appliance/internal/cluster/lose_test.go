@@ -59,7 +59,7 @@ func TestMayLose_ObjectsToTheLossOfQuorumOrWrites(t *testing.T) {
 		{members: "+++", change: locked, want: "upgrade lock"},
 		{members: "+++", change: func(v *View) { v.Here.Reports = kept }, want: "only copy"},
 		{members: "+++", change: func(v *View) { grown(v); v.Here.Reports = kept }, want: "only copy"},
-		{members: "-++", want: "data_kept", change: func(v *View) { // the last words of a dead daemon
+		{members: "-++", want: "data_kept", change: func(v *View) { // the last status of a dead daemon
 			v.Here.Instance, v.sent = "i-1", []status.Status{{Instance: "i-0", At: noon.Add(-time.Hour), Reports: kept}}
 		}},
 	} {

@@ -65,7 +65,7 @@ func endOf(ctx context.Context, err error, line string) string {
 		return "canceled: " + line
 	case errors.Is(err, lifecycle.ErrAWSContinues):
 		return "interrupted: " + line + " (AWS continues)"
-	case ctx.Err() != nil: // what it has started may still succeed
+	case ctx.Err() != nil: // the change may still succeed
 		return "interrupted: " + line
 	}
 	return "failed: " + line

@@ -15,7 +15,7 @@ import (
 var ErrOlderRelease = errors.New("lacks what this command needs")
 
 // lacking matches how the released programs refuse what came after them. They have no other way to
-// say so, and their texts cannot change. The last is etcdctl's, for --endpoints before this release.
+// say so, and their texts cannot change. The last is etcdctl's, for --endpoints up to 75a8990e.
 var lacking = regexp.MustCompile(`etcd-appliance: ((?:unknown (?:command|flag)|this release has no query)\b.*)` +
 	`|conflicting environment variable.*(ETCDCTL_ENDPOINTS)`)
 

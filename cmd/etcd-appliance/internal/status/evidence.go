@@ -86,7 +86,7 @@ func (s *Status) provesServiceSince(t *time.Time) bool {
 	return s.Ready && s.clients().Served.Is == states.Yes && (t == nil || !s.At.Before(*t))
 }
 
-// listing returns the status with the best member list: that of the newest leader, because it has
+// listing returns the status with the best member list: the newest leader's, because it has
 // checked all members. An instance that is not a member yet takes it from any cluster of its group.
 func (v *Survey) listing() *Status {
 	var best *Status

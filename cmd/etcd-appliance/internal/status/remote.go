@@ -11,8 +11,8 @@ import (
 // silence is the age above which a status proves nothing: two heartbeats are missing.
 const silence = 5 * HeartbeatEvery / 2
 
-// Remote returns the survey of the statuses that daemons have sent. There must be one. Only those of
-// running instances count: the last words of a terminated one are usually "healthy".
+// Remote returns the survey of the statuses that daemons have sent. There must be one. Only running
+// instances count: the last status of a terminated one is usually "healthy".
 func Remote(sent []Status, cloud *Cloud, now time.Time) *Survey {
 	sent = slices.SortedStableFunc(slices.Values(sent), func(a, b Status) int { return b.At.Compare(a.At) })
 	v := &Survey{Others: []Agent{}, Remote: true, At: now.UTC(), cloud: cloud, lastArchive: furthestArchived(sent)}

@@ -54,7 +54,7 @@ type Board struct {
 	Rules states.Config
 	// Zone is the name or ID of the configured hosted zone. A follower does not read it, but knows the name of its cluster from this.
 	Zone string
-	// Regions are those of a cluster in several regions.
+	// Regions lists the regions of a cluster that spans several.
 	Regions []string
 	// Now is the clock, by default time.Now.
 	Now func() time.Time

@@ -58,7 +58,7 @@ func (l *Line) ReadsInput() bool {
 		l.setsPassword() && !l.has("new-user-password") && !l.hasPasswordArgument()
 }
 
-// Endpoints returns those of the flag --endpoints.
+// Endpoints returns the values of --endpoints.
 func (l *Line) Endpoints() (list []string) {
 	for _, f := range l.flags {
 		if f.name == "endpoints" {

@@ -86,8 +86,8 @@ func (l *Line) needsRoot(endpoints []string) bool {
 	return !strings.HasPrefix(endpoints[0], "http://") && slices.ContainsFunc(fileFlags, func(name string) bool { return !l.has(name) })
 }
 
-// environment returns the variables of etcdctl, with values for these flags. Those of the caller
-// may be another cluster's. etcdctl exits if a flag is both typed and in a variable.
+// environment returns the variables of etcdctl, with values for these flags. The caller's
+// may be for another cluster. etcdctl exits if a flag is both typed and in a variable.
 func environment(typed []flag, values map[string]string) []string {
 	values["watch-key"], values["watch-range-end"] = "", "" // they are among the arguments
 	values["discovery-srv"] = ""                            // see targetFlags

@@ -9,7 +9,7 @@ import (
 
 // tempDir returns a private directory that is removed however this process ends. etcdctl takes a
 // key only as a file, and reads it for each connection. No handler runs after SIGKILL, so a shell in
-// a session of its own waits for the end of a pipe that only this process holds.
+// a separate session waits for the end of a pipe that only this process holds.
 func tempDir() (dir string, remove func(), err error) {
 	if dir, err = os.MkdirTemp("", "etcd-appliance-"); err != nil {
 		return "", nil, err

@@ -26,7 +26,7 @@ const globalFlags = "auth-jwt-token= cacert= cert= command-timeout= debug dial-t
 // prints is for what only prints a text. A group prints its help.
 const prints = reads | noData
 
-// verbs are those of the release's etcdctl, each after its group. A test compares them with it.
+// verbs lists the commands of the release's etcdctl, each after its group. A test compares the two.
 var verbs = []verb{
 	{"get", reads, "consistency= count-only from-key keys-only limit= max-create-rev= max-mod-rev= min-create-rev= min-mod-rev= order= " +
 		"prefix print-value-only rev= sort-by= stream"},

@@ -58,7 +58,7 @@ func Write(ctx context.Context, name string, stdout io.Writer, text string) erro
 }
 
 // Create opens an output for binary data that only its owner may read. It replaces no file, and
-// fails now if it can tell that writing would. The caller closes it.
+// fails immediately if the file cannot be created. The caller closes it.
 func Create(ctx context.Context, name string, stdout io.Writer) (*Output, error) {
 	o, err := open(ctx, name, stdout)
 	if err != nil {

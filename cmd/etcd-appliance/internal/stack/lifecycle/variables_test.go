@@ -20,7 +20,7 @@ var risky = []string{
 }
 
 // free are the settings that may differ between members, and with which the stack still works.
-// etcd-arg and archive-kms-key have checks of their own.
+// etcd-arg and archive-kms-key are checked separately.
 var free = []string{
 	"log-level", "log-format", "dns-ttl", "dns-propagation", "snapshot-count", "tag-interval", "compact-after", "upgrade-soak",
 	"pass-etcd-env", "renew-certificates", "etcd-arg", "archive-kms-key",
