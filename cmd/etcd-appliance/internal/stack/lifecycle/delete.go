@@ -239,7 +239,7 @@ func (d *deletion) awaitArchived(ctx context.Context) error {
 	if isObserved(err) {
 		return refuse("see etcd-appliance status --stack "+d.stack.name+forceHint, "nothing was deleted, because the last writes may not be archived: %w", err)
 	}
-	return err
+	return beforeChange(err)
 }
 
 func archivedSince(a *status.Archive, since time.Time) error {

@@ -91,6 +91,14 @@ const renewal = 30 * time.Minute
 // ErrAWSContinues means that Ctrl-C has ended the wait for a change, but not the change.
 var ErrAWSContinues = errors.New("interrupted")
 
+// beforeChange corrects the error of a wait that precedes any change: after Ctrl-C, nothing continues.
+func beforeChange(err error) error {
+	if errors.Is(err, ErrAWSContinues) {
+		return ui.ErrCanceled
+	}
+	return err
+}
+
 // await calls poll until it reports the end.
 func (s *Session) await(ctx context.Context, poll func(context.Context) (done bool, err error)) error {
 	const resume = "AWS continues; run the same command again to resume"

@@ -256,7 +256,7 @@ func (u *update) planChanges(ctx context.Context) (err error) {
 		return nil
 	}
 	if u.changes, err = u.createChangeSet(ctx, u.stack, u.template, u.parameters); err != nil {
-		return err
+		return beforeChange(err)
 	}
 	if lines := u.differences(); u.changes.isEmpty && len(lines) > 0 {
 		return refuse("add --release "+OwnRelease+" for a newer template, or change it together with another parameter",

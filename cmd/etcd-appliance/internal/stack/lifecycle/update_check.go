@@ -258,7 +258,7 @@ func (u *update) observeWhile(ctx context.Context, limit time.Duration, reason f
 	if isObserved(err) {
 		return nil
 	}
-	return err
+	return beforeChange(err)
 }
 
 // loss returns why the refresh must not terminate one of the instances. Old evidence is named last.

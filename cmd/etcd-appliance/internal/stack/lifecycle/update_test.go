@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
@@ -197,4 +199,31 @@ func TestUpdate_WaitsForAChangeThatGoesWell(t *testing.T) {
 	ctx, stop := ui.Pace(t.Context(), &ui.Terminal{Err: actAt{&waits, "is joining", func() { d.holds.Store(false) }}}, 20*time.Millisecond)
 	defer stop()
 	d.expect(d.session.Update(ctx, &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}}), "updated and healthy")
+}
+
+func TestInterruption_BeforeAnyChangeSaysThatNothingContinues(t *testing.T) {
+	d := newDesk(t)
+	d.running("Tls=off")
+	interruptedAt := func(wait string) context.Context {
+		ctx, interrupt := context.WithCancel(t.Context())
+		t.Cleanup(interrupt)
+		ctx, stop := ui.Pace(ctx, &ui.Terminal{Err: actAt{new(bytes.Buffer), wait, interrupt}}, 20*time.Millisecond)
+		t.Cleanup(stop)
+		return ctx
+	}
+	u := &update{Session: &d.session, stack: d.stack()}
+	failed := map[string]error{
+		"the next status": u.observeWhile(interruptedAt("its next status"), time.Minute, func() error { return errors.New("its next status") }),
+	}
+	d.failing.Store("DescribeChangeSet", awsfake.Error("Throttling", "later"))
+	failed["the change set"] = d.session.Update(interruptedAt("list the changes"), &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}})
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	d.session.Out = actAt{&d.out, "Waiting for the leader", interrupt}
+	failed["the archive"] = d.session.Delete(ctx, Deletion{Name: "prod"})
+	for wait, err := range failed {
+		if !errors.Is(err, ui.ErrCanceled) {
+			t.Errorf("during the wait for %s: %v: %s", wait, err, cli.HintOf(err))
+		}
+	}
 }
