@@ -188,7 +188,7 @@ func TestGrammar_HasOneSetOfConnectionFlags(t *testing.T) {
 // package command has given it reads answers.
 func TestGrammar_OnlyTheTerminalPrompts(t *testing.T) {
 	prompts := regexp.MustCompile(`y/N|PromptEnd|Terminal\{[^}]*In:|os\.Stdin|InOrStdin`)
-	allowed := regexp.MustCompile(`^internal/(command/|operator/(confirm|records)\.go)`)
+	allowed := regexp.MustCompile(`^internal/command/`)
 	err := filepath.WalkDir(".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || allowed.MatchString(name) {
 			return err
