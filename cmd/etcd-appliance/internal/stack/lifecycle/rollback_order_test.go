@@ -27,7 +27,7 @@ func releasedDesk(t *testing.T, set ...string) *desk {
 	k, client := d.stack(), cloudformation.NewFromConfig(d.session.aws)
 	change, err := client.CreateChangeSet(t.Context(), &cloudformation.CreateChangeSetInput{
 		StackName: &k.name, ChangeSetName: aws.String("released"), Capabilities: k.Capabilities, Parameters: k.parameters.forAWS(),
-		TemplateBody: aws.String(strings.Replace(templates.CloudFormation(), "      TerminationPolicies: [NewestInstance]\n", "", 1)),
+		TemplateBody: aws.String(strings.Replace(templates.CloudFormation(), "TerminationPolicies: [NewestInstance]", "", 1)),
 	})
 	d.must(err)
 	_, err = client.ExecuteChangeSet(t.Context(), &cloudformation.ExecuteChangeSetInput{ChangeSetName: change.Id})

@@ -59,7 +59,7 @@ func TestUpdate_KeepsParameterWithNoEcho(t *testing.T) {
 	d.running("Tls=off", "CloudWatch=off")
 	k, client := d.stack(), cloudformation.NewFromConfig(d.session.aws)
 	edited := strings.NewReplacer(
-		"\nParameters:\n", "\nParameters:\n  Token: {Type: String, NoEcho: true}\n", "Instances of etcd.", "${Token}",
+		"\nParameters:\n", "\nParameters:\n Token: {Type: String, NoEcho: true}\n", "Instances of etcd.", "${Token}",
 	).Replace(templates.CloudFormation())
 	change, err := client.CreateChangeSet(t.Context(), &cloudformation.CreateChangeSetInput{
 		StackName: &k.name, ChangeSetName: aws.String("edit"), TemplateBody: &edited, Capabilities: k.Capabilities,

@@ -106,7 +106,7 @@ func CloudFormationOf(r Release) string {
 	}
 	policy := v.policy(onlyIf)
 	v.RestoreFrom, v.LogGroup, v.SignalStack = "${RestoreFrom}", "${LogGroup}", "${SignalStack}"
-	return withoutComments(renderStack("cloudformation.yaml", v, policy))
+	return narrow(withoutComments(renderStack("cloudformation.yaml", v, policy, shortForm)))
 }
 
 // onlyIf returns statements that CloudFormation omits if the condition is false.
@@ -131,11 +131,13 @@ func Senza() string {
 		Partition: "${AWS::Partition}", Region: "${AWS::Region}", Account: "${AWS::AccountId}", ArchiveURL: "s3://${Bucket}/" + cluster,
 		Role: "${EtcdRole.Arn}", StatusAddress: statusForMembers,
 	}
-	return renderStack("senza.yaml", v, IAMPolicy(v))
+	return renderStack("senza.yaml", v, IAMPolicy(v), func(json string) string { return json }) // senza knows no tags
 }
 
 // renderStack puts the policy of the role and the user data into a template of AWS resources.
-func renderStack(name string, v Values, policy string) string {
+// notation converts the parts that are JSON.
+func renderStack(name string, v Values, policy string, notation func(json string) string) string {
+	part := func(json string) string { return notation(substituted(json)) }
 	instance := v
 	instance.ArchiveURL = "${Archive}" // empty if the archive is off
 	architecture, instanceType := "x86_64", "m6i.large"
@@ -143,9 +145,9 @@ func renderStack(name string, v Values, policy string) string {
 		architecture, instanceType = "arm64", "m6g.large"
 	}
 	return render(name, map[string]string{
-		"Policy": substituted(policy), "Alarms": stackAlarms.render(), "Architecture": architecture, "InstanceType": instanceType,
-		"Bucket": substituted(render("bucket.json", v.fields())), "BucketPolicy": substituted(render("bucket-policy.json", v.fields())),
-		"KeyPolicy": substituted(KeyPolicy(v)), "UserData": CloudInit(instance), "DataVolume": render("data-volume.yaml", nil),
+		"Policy": part(policy), "Alarms": stackAlarms.render(), "Architecture": architecture, "InstanceType": instanceType,
+		"Bucket": part(render("bucket.json", v.fields())), "BucketPolicy": part(render("bucket-policy.json", v.fields())),
+		"KeyPolicy": part(KeyPolicy(v)), "UserData": CloudInit(instance), "DataVolume": render("data-volume.yaml", nil),
 		"ReleaseURL": v.Release.URL, "ReleaseSHA256": v.Release.SHA256, "ReleaseObject": v.Release.object(),
 	})
 }

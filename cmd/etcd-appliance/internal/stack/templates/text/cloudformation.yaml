@@ -566,7 +566,6 @@ Resources:
           - !Ref AWS::NoValue
         UserData:
           Fn::Base64: !Sub
-          # Each space of indentation here costs 200 of the template's 51,200 bytes.
           - |
            <% UserData %>
           - Zone: !If [MakeZone, !Ref Zone, !Ref HostedZoneId]
