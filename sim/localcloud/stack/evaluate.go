@@ -86,7 +86,7 @@ func call(n *yaml.Node) (function string, argument *yaml.Node) {
 		return n.Tag[1:], &plain
 	}
 	if n.Kind == yaml.MappingNode && len(n.Content) == 2 {
-		if name := n.Content[0].Value; name == "Ref" || strings.HasPrefix(name, "Fn::") {
+		if name := n.Content[0].Value; name == "Ref" || name == "Condition" || strings.HasPrefix(name, "Fn::") {
 			return strings.TrimPrefix(name, "Fn::"), n.Content[1]
 		}
 	}
@@ -124,6 +124,9 @@ func (s *Stack) call(function string, n *yaml.Node) (any, error) {
 	switch arguments, _ := v.([]any); {
 	case function == "Ref":
 		return s.ref(fmt.Sprint(v))
+	case function == "Condition":
+		holds, err := s.condition(fmt.Sprint(v))
+		return strconv.FormatBool(holds), err
 	case function == "Base64":
 		return base64.StdEncoding.EncodeToString(fmt.Append(nil, v)), nil
 	case function == "Not" && len(arguments) == 1:

@@ -173,9 +173,9 @@ var fixed = []string{"StackVersion", "HostedZone", "HostedZoneId", "VpcId", "Arc
 
 func (u *update) planParameters(context.Context) (err error) {
 	before, p := u.stack.parameters, u.template.defaults()
-	if _, knowsTLS := before["Tls"]; !knowsTLS && u.template.has("Tls") {
-		p["Tls"] = "off" // only secure can encrypt a running cluster
-	}
+	// A stack that is older than these parameters has neither. Only secure can encrypt a running
+	// cluster, and no port opens unless the operator asks for it.
+	p = p.with("Tls", "off").with("RoleCertificates", "off")
 	maps.Copy(p, before)
 	if u.asked, err = u.request.asked(u.template, p); err != nil {
 		return err

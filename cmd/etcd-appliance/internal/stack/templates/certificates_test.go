@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Only a stack that asks for it opens the port where applications get certificates, to each of its source ranges.
+// Only a stack that gives certificates opens the port where applications get certificates, to each of its source ranges.
 func TestStacks_OpenCertificatePortOnDemand(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -256,7 +256,7 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 			t.Errorf("bucket %q, archive %s", s.bucket, s.outputs["Archive"])
 		}
 		v.AuthorityKey, v.Login, v.Settings = "alias/etcd-releaseetcd", true, "HTTPS_PROXY=http://proxy:3128\nNO_PROXY=a,b"
-		v.StatusAddress = "0.0.0.0:2381"
+		v.StatusAddress, v.CertificatePort = "0.0.0.0:2381", "2382"
 		s.check(t, v, "10.0.0.0/16", "10.9.0.0/16")
 		s.checkUserData(t, v)
 		if got := s.outputs["Endpoint"]; got != "https://releaseetcd.elephant.example.org:2379" {
@@ -293,6 +293,9 @@ func TestStack_CreatesResourcesFromParameters(t *testing.T) {
 			"StackVersion": "fourthetcd", "HostedZone": "elephant.example.org", "HostedZoneId": "Z0EXISTING", "ArchiveBucket": "none", "Tls": "off",
 			"Source": "https://example.org/etcd-appliance.tar.gz", "SourceSha256": fullValues.SHA256, "VpcId": vpcs.Vpcs[0].VpcId, "Subnets": strings.Join(subnetIDs, ","), "ClientCidr": "10.0.0.0/16",
 		}, "AWS::EC2::LaunchTemplate")
+		if !strings.Contains(s.userData, "ETCD_APPLIANCE_CERTIFICATE_PORT=\n") {
+			t.Errorf("the port for certificates is open:\n%s", s.userData)
+		}
 		if s.outputs["Endpoint"] != "http://fourthetcd.elephant.example.org:2379" || !strings.Contains(s.userData, "ETCD_APPLIANCE_AUTHORITY_KEY=\n") {
 			t.Errorf("endpoint %s, user data\n%s", s.outputs["Endpoint"], s.userData)
 		}
@@ -359,7 +362,7 @@ func (s *stack) check(t *testing.T, v Values, clients ...string) {
 	}
 	want := []string{"2379-2381 itself"}
 	for _, c := range clients {
-		want = append(want, "2379-2379 "+c)
+		want = append(want, "2379-2379 "+c, "2382-2382 "+c)
 	}
 	slices.Sort(want)
 	if !slices.Equal(s.ingress, want) {

@@ -8,7 +8,7 @@ func Terraform() map[string]string {
 		ClusterName: "${var.cluster_name}", HostedZone: "${var.hosted_zone}", HostedZoneID: "${local.hosted_zone_id}", Group: "${local.name}",
 		Partition: "${local.partition}", Region: "${local.region}", Account: "${local.account}", Role: "${aws_iam_role.instance.arn}",
 		EtcdVersion: "${var.etcd_version}", Source: "${var.release}", SHA256: "${var.release_sha256}", DataDevice: "/dev/sdf", AuthorityKey: "${local.authority_key}",
-		CertificatePort: `${var.role_certificates ? "2382" : ""}`,
+		CertificatePort: `${local.gives_certificates ? "2382" : ""}`,
 		HealthAddress:   `${var.load_balancer ? "0.0.0.0:2383" : ""}`,
 		Operator:        "${coalesce(var.operator_role, aws_iam_role.instance.arn)}", // if it is empty, only the instances
 	}

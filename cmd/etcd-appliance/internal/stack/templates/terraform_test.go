@@ -164,14 +164,15 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 	t.Parallel()
 	for name, parameters := range map[string]map[string]string{
 		"zone, archive and key are created": {
-			"SourceObjectArn": "arn:aws:s3:::my-bucket/etcd-appliance.tar.gz", "ReplaceUnhealthyAfter": "15m", "OperatorRole": "arn:aws:iam::123456789012:role/operator", "RoleCertificates": "on",
+			"SourceObjectArn": "arn:aws:s3:::my-bucket/etcd-appliance.tar.gz", "ReplaceUnhealthyAfter": "15m", "OperatorRole": "arn:aws:iam::123456789012:role/operator",
 			"RestoreFrom": "s3://production/main", "LoadBalancer": "on", "Source": "s3://releases/0a/etcd-appliance.tar.gz",
 			"AlarmEmail": "night@example.org", "MetricsCidr": "10.7.0.0/24", "Settings": "ETCD_APPLIANCE_COMPACT_AFTER=off", "OnQuorumLoss": "recover",
 		},
 		"zone and archive exist, and the cluster spans regions": {
 			"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "my-backups", "ActiveRegions": "eu-central-1,eu-west-1", "InstanceCount": "5", "ClientCidr2": "10.1.0.0/16", "Tls": "off",
 		},
-		"no archive": {"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "none", "InstanceCount": "1", "Tls": "off", "Join": "10.0.0.5,10.0.0.6"},
+		"no certificates for roles": {"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "none", "RoleCertificates": "off"},
+		"no archive":                {"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "none", "InstanceCount": "1", "Tls": "off", "Join": "10.0.0.5,10.0.0.6"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

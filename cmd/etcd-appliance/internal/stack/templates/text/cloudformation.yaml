@@ -136,9 +136,9 @@ Parameters:
     Description: ARN of a role that may create certificates for any etcd user, including root
   RoleCertificates:
     Type: String
-    Default: "off"
+    Default: "on"
     AllowedValues: ["off", "on"]
-    Description: Let applications get certificates by their IAM role, on port 2382. It needs Tls
+    Description: With Tls, let applications get certificates by their IAM role, on port 2382
   LoadBalancer:
     Type: String
     Default: "off"
@@ -258,11 +258,6 @@ Rules:
     Assertions:
       - Assert: !Equals [!Ref RestoreFrom, ""]
         AssertDescription: RestoreFrom needs an archive. Leave ArchiveBucket empty, or name a bucket
-  CertificatesNeedTls:
-    RuleCondition: !Equals [!Ref RoleCertificates, "on"]
-    Assertions:
-      - Assert: !Equals [!Ref Tls, "on"]
-        AssertDescription: Without Tls there are no certificates. Set RoleCertificates to off
   AlarmsNeedCloudWatch:
     RuleCondition: !Equals [!Ref CloudWatch, "off"]
     Assertions:
@@ -295,25 +290,25 @@ Conditions:
   SpansRegions: !Not [!Equals [!Ref ActiveRegions, ""]]
   SecondCidr: !Not [!Equals [!Ref ClientCidr2, ""]]
   ThirdCidr: !Not [!Equals [!Ref ClientCidr3, ""]]
-  GiveCertificates: !Equals [!Ref RoleCertificates, "on"]
-  GiveSecondCidr: !And [!Equals [!Ref RoleCertificates, "on"], !Not [!Equals [!Ref ClientCidr2, ""]]]
-  GiveThirdCidr: !And [!Equals [!Ref RoleCertificates, "on"], !Not [!Equals [!Ref ClientCidr3, ""]]]
-  Balance: !Equals [!Ref LoadBalancer, "on"]
-  BalanceSecond: !And [!Equals [!Ref LoadBalancer, "on"], !Not [!Equals [!Ref ClientCidr2, ""]]]
-  BalanceThird: !And [!Equals [!Ref LoadBalancer, "on"], !Not [!Equals [!Ref ClientCidr3, ""]]]
   UseTls: !Equals [!Ref Tls, "on"]
+  GiveCertificates: !And [{Condition: UseTls}, !Equals [!Ref RoleCertificates, "on"]]
+  GiveSecondCidr: !And [{Condition: GiveCertificates}, {Condition: SecondCidr}]
+  GiveThirdCidr: !And [{Condition: GiveCertificates}, {Condition: ThirdCidr}]
+  Balance: !Equals [!Ref LoadBalancer, "on"]
+  BalanceSecond: !And [{Condition: Balance}, {Condition: SecondCidr}]
+  BalanceThird: !And [{Condition: Balance}, {Condition: ThirdCidr}]
   MakeAuthority: !And [!Equals [!Ref Tls, "on"], !Equals [!Ref AuthorityKeyArn, ""]]
   SourceInS3: !Equals [!Select [0, !Split ["://", !Ref Source]], s3]
   Monitor: !Equals [!Ref CloudWatch, "on"]
-  MonitorArchive: !And [!Equals [!Ref CloudWatch, "on"], !Not [!Equals [!Ref ArchiveBucket, none]]]
-  MakeTopic: !And [!Equals [!Ref CloudWatch, "on"], !Equals [!Ref AlarmTopic, ""]]
+  MonitorArchive: !And [{Condition: Monitor}, {Condition: HasArchive}]
+  MakeTopic: !And [{Condition: Monitor}, !Equals [!Ref AlarmTopic, ""]]
   # The leader of a cluster in several regions signals only its own stack. A
   # migration waits for an operator, and must not be rolled back by a timeout.
   Wait: !And [!Equals [!Ref WaitForCluster, "on"], !Equals [!Ref ActiveRegions, ""], !Equals [!Ref Join, ""]]
   Login: !Equals [!Ref SessionManager, "on"]
   Protect: !Equals [!Ref DeletionProtection, "on"]
   OwnTopic: !Not [!Equals [!Ref AlarmTopic, ""]]
-  HasEmail: !And [!Equals [!Ref CloudWatch, "on"], !Not [!Equals [!Ref AlarmEmail, ""]]]
+  HasEmail: !And [{Condition: Monitor}, !Not [!Equals [!Ref AlarmEmail, ""]]]
   Scrape: !Not [!Equals [!Ref MetricsCidr, ""]]
   HasBoundary: !Not [!Equals [!Ref PermissionsBoundary, ""]]
   HasPolicies: !Not [!Equals [!Ref ManagedPolicies, ""]]

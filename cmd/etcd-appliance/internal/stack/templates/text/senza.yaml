@@ -19,8 +19,8 @@ SenzaInfo:
         Description: Encrypts the traffic with certificates from a KMS key that the stack creates. Set to off for plain HTTP. A cluster that was formed without TLS stays so until you run etcd-appliance secure
         Default: "on"
     - RoleCertificates:
-        Description: Set to on to let applications get certificates by their IAM role, on port 2382. It needs Tls
-        Default: "off"
+        Description: With Tls, let applications get certificates by their IAM role, on port 2382
+        Default: "on"
     - OnQuorumLoss:
         Description: If a majority of the instances is terminated, wait for an operator, or recover from a survivor after five minutes, which can lose the last writes
         Default: wait
@@ -37,7 +37,7 @@ SenzaComponents:
 
 Conditions:
   UseTls: {"Fn::Equals": ["{{Arguments.Tls}}", "on"]}
-  GiveCertificates: {"Fn::Equals": ["{{Arguments.RoleCertificates}}", "on"]}
+  GiveCertificates: {"Fn::And": [{Condition: UseTls}, {"Fn::Equals": ["{{Arguments.RoleCertificates}}", "on"]}]}
   Recover: {"Fn::Equals": ["{{Arguments.OnQuorumLoss}}", recover]}
 
 Resources:

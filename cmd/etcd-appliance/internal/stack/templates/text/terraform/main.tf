@@ -33,6 +33,7 @@ locals {
   release_in_s3       = trimprefix(var.release, "s3://")
   settings            = join("\n", [for name, value in var.settings : "${name}=${value}"])
   authority_key       = var.tls ? aws_kms_alias.authority[0].name : ""
+  gives_certificates  = var.tls && var.role_certificates
   peer_security_group = local.spans_regions ? aws_security_group.cluster.id : ""
 
   # The default adds no line, because other user data replaces every instance.
@@ -196,7 +197,7 @@ resource "aws_vpc_security_group_ingress_rule" "external" {
 }
 
 resource "aws_vpc_security_group_ingress_rule" "certificates" {
-  for_each          = toset(var.role_certificates ? var.client_cidrs : [])
+  for_each          = toset(local.gives_certificates ? var.client_cidrs : [])
   security_group_id = aws_security_group.cluster.id
   description       = "certificates"
   ip_protocol       = "tcp"
@@ -387,10 +388,6 @@ resource "aws_launch_template" "cluster" {
     precondition {
       condition     = var.cloudwatch || "${var.alarm_email}${var.alarm_topic}" == ""
       error_message = "Without cloudwatch there are no alarms. Leave alarm_email and alarm_topic empty."
-    }
-    precondition {
-      condition     = var.tls || !var.role_certificates
-      error_message = "Without tls there are no certificates. Set role_certificates to false."
     }
     precondition {
       condition     = !var.tls || !local.spans_regions

@@ -163,9 +163,9 @@ variable "load_balancer" {
 
 variable "role_certificates" {
   type        = bool
-  default     = false
+  default     = true
   nullable    = false
-  description = "Let applications get certificates by their IAM role, on port 2382. It needs tls"
+  description = "With tls, let applications get certificates by their IAM role, on port 2382"
 }
 
 variable "authority_key_arn" {
