@@ -1,6 +1,7 @@
 package localcloud
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	route53types "github.com/aws/aws-sdk-go-v2/service/route53/types"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 )
 
 // The types here add what only create and update read to the clients of awsfake. Their methods are
@@ -181,14 +183,26 @@ func (s *Server) iam(_, _ string) http.Handler {
 	return s.query(service{"https://iam.amazonaws.com/doc/2010-05-08/", queryDialect, true, errorResponse}, roles{})
 }
 
+// sessionOf returns the role and the session that a caller's name stands for. ROLE@SESSION names
+// both. An instance has the instance role, and any other caller the operator's.
+func sessionOf(caller string) (role, session string) {
+	if role, session, isNamed := strings.Cut(caller, "@"); isNamed {
+		return role, session
+	}
+	if strings.HasPrefix(caller, "i-") {
+		return awsfake.Role, caller
+	}
+	return defaultstack.Operator, caller
+}
+
 // principalOf returns the role of a caller, as the condition key aws:PrincipalArn has it.
 func (s *Server) principalOf(caller string) (arn string) {
-	if role, _, isSession := strings.Cut(caller, "@"); isSession {
+	if role, _ := sessionOf(caller); role != awsfake.Role {
 		return operatorARN(role)
 	}
 	s.Do(func(c *awsfake.Cloud) {
 		i, _ := c.Instance(caller)
 		arn = s.stacks.RoleOf(i.Group)
 	})
-	return arn
+	return cmp.Or(arn, defaultstack.InstanceRole)
 }

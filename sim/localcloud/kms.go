@@ -1,6 +1,7 @@
 package localcloud
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
@@ -18,8 +19,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 )
 
-// keyManagement is KMS with RSA keys that sign (https://docs.aws.amazon.com/kms/latest/APIReference). Of a key's
-// policy, it checks only who may sign.
+// keyManagement is KMS with RSA keys that sign (https://docs.aws.amazon.com/kms/latest/APIReference).
 type keyManagement struct {
 	mu      sync.Mutex
 	keys    map[string]*signingKey // by ARN
@@ -30,8 +30,8 @@ type signingKey struct {
 	private         *rsa.PrivateKey
 	spec            string
 	disabled        bool
-	pendingDeletion bool   // its deletion is scheduled
-	policy          string // empty: anyone may sign
+	pendingDeletion bool // its deletion is scheduled
+	policy          string
 }
 
 // kmsRequest has the fields of all supported actions.
@@ -39,6 +39,7 @@ type kmsRequest struct {
 	KeyId, KeySpec, KeyUsage, AliasName, TargetKeyId, MessageType, SigningAlgorithm string
 	Message                                                                         []byte
 	Policy                                                                          string
+	BypassPolicyLockoutSafetyCheck                                                  bool
 
 	principal string // the caller's role
 }
@@ -75,7 +76,9 @@ func (m *keyManagement) serve(region, principal string) http.Handler {
 				break
 			}
 			m.mu.Lock()
-			out, err = actions[action](region, &in)
+			if err = m.authorize(region, action, &in); err == nil {
+				out, err = actions[action](region, &in)
+			}
 			m.mu.Unlock()
 		}
 		replyAWSJSON(w, out, err)
@@ -109,6 +112,10 @@ func refuse(operations reflect.Type, service, action string, body []byte) error 
 }
 
 func (m *keyManagement) createKey(region string, in *kmsRequest) (any, error) {
+	in.Policy = cmp.Or(in.Policy, defaultKeyPolicy)
+	if err := checkNewPolicy(in); err != nil {
+		return nil, err
+	}
 	bits := map[string]int{"RSA_2048": 2048, "RSA_3072": 3072}[in.KeySpec]
 	var private *rsa.PrivateKey
 	var err error
@@ -211,6 +218,9 @@ func (m *keyManagement) keyPolicy(region string, in *kmsRequest) (any, error) {
 func (m *keyManagement) putKeyPolicy(region string, in *kmsRequest) (any, error) {
 	_, key, err := m.find(region, in.KeyId)
 	if err == nil {
+		err = checkNewPolicy(in)
+	}
+	if err == nil {
 		key.policy = in.Policy
 	}
 	return struct{}{}, err
@@ -264,8 +274,6 @@ func (m *keyManagement) sign(region string, in *kmsRequest) (any, error) {
 		digest = sum[:]
 	}
 	switch {
-	case key.policy != "" && (in.principal == "" || !strings.Contains(key.policy, `"`+in.principal+`"`)):
-		return nil, awsfake.Error("AccessDeniedException", in.principal+" is not authorized to perform: kms:Sign because no resource-based policy allows it")
 	case in.SigningAlgorithm != pkcs1:
 		return nil, awsfake.Error("InvalidKeyUsageException", "The local cloud only signs with "+pkcs1+".")
 	case len(digest) != sha256.Size:

@@ -19,8 +19,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 )
 
-// callerIdentity serves GetCallerIdentity, the only supported action of STS. It checks signatures, because they prove an identity to others. The caller
-// ROLE@SESSION is a session of that role, and every other caller one of the role of the instances.
+// callerIdentity serves GetCallerIdentity, the only supported action of STS. It checks signatures, because they prove an identity to others.
 func callerIdentity(caller, region string) http.Handler {
 	const namespace = "https://sts.amazonaws.com/doc/2011-06-15/"
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -38,10 +37,7 @@ func callerIdentity(caller, region string) http.Handler {
 			replyJSON(w, status, map[string]any{"Error": map[string]string{"Type": "Sender", "Code": code, "Message": message}, "RequestId": w.Header().Get("x-amzn-RequestId")})
 			return
 		}
-		role, session, named := strings.Cut(caller, "@")
-		if !named {
-			role, session = awsfake.Role, caller
-		}
+		role, session := sessionOf(caller)
 		arn, user := "arn:aws:sts::"+awsfake.AccountID+":assumed-role/"+role+"/"+session, "AROAETCDAPPLIANCE000:"+session
 		if asJSON {
 			replyJSON(w, http.StatusOK, map[string]any{"GetCallerIdentityResponse": map[string]any{

@@ -12,9 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/kms"
-	"github.com/aws/aws-sdk-go-v2/service/kms/types"
-
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
@@ -139,9 +136,9 @@ func form(ctx context.Context, t *testing.T) *life {
 // createNextKey also gives the rig a certificate from that key, so that it can watch the rotation.
 func (l *life) createNextKey() {
 	cloud := l.AWS(localcloud.Harness)
-	created, err := kms.NewFromConfig(cloud).CreateKey(l.ctx, &kms.CreateKeyInput{KeySpec: types.KeySpecRsa3072, KeyUsage: types.KeyUsageTypeSignVerify})
+	created, err := rig.CreateKey(l.ctx, cloud)
 	l.must(err)
-	l.nextKey = *created.KeyMetadata.KeyId
+	l.nextKey = *created.KeyId
 	l.untrusted, err = rig.ClientTLS(l.ctx, cloud, l.nextKey, l.Options().Group, "root")
 	l.must(err)
 	l.must(l.AlsoTrust(l.ctx, l.nextKey))

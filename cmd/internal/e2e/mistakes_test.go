@@ -6,9 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/kms"
-	"github.com/aws/aws-sdk-go-v2/service/kms/types"
-
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
@@ -118,11 +115,11 @@ func TestRekey_IsTakenBackBeforeItBegins(t *testing.T) {
 
 func newKeyFlag(ctx context.Context, t *testing.T, r *rig.Rig) string {
 	t.Helper()
-	key, err := kms.NewFromConfig(r.AWS("operator")).CreateKey(ctx, &kms.CreateKeyInput{KeySpec: types.KeySpecRsa3072, KeyUsage: types.KeyUsageTypeSignVerify})
+	key, err := rig.CreateKey(ctx, r.AWS("operator"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return "--new-key=" + *key.KeyMetadata.KeyId
+	return "--new-key=" + *key.KeyId
 }
 
 // takeBack cancels a change that a frozen follower blocks.

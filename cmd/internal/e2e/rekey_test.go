@@ -9,7 +9,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
-	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
@@ -31,11 +30,11 @@ func testRekey(t *testing.T, servers, minor string) {
 		EtcdDir: servers, EtcdVersion: minor, Args: []string{"--renew-certificates=2s"},
 	})
 	client := kms.NewFromConfig(r.AWS("operator"))
-	created, err := client.CreateKey(ctx, &kms.CreateKeyInput{KeySpec: types.KeySpecRsa3072, KeyUsage: types.KeyUsageTypeSignVerify})
+	created, err := rig.CreateKey(ctx, r.AWS("operator"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := aws.ToString(created.KeyMetadata.KeyId)
+	key := aws.ToString(created.KeyId)
 	begun := time.Now()
 	rekey(ctx, t, r, "--new-key="+key)
 	old := appWith(ctx, t, r, rig.AuthorityKey)

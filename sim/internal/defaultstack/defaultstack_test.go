@@ -1,8 +1,12 @@
 package defaultstack_test
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -112,5 +116,22 @@ func TestAlarms_EqualTheTemplate(t *testing.T) {
 	}
 	if !slices.Equal(template, ours) {
 		t.Errorf("the template has the alarms\n%q\nand defaultstack has\n%q", template, ours)
+	}
+}
+
+func TestKeyPolicy_EqualsTheTemplate(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(filepath.Dir(templateFile), "key-policy.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rendered := strings.NewReplacer("<% Partition %>", "aws", "<% Account %>", awsfake.AccountID,
+		"<% Operator %>", defaultstack.OperatorRole, "<% Role %>", defaultstack.InstanceRole,
+	).Replace(placeholders.ReplaceAllString(string(text), ""))
+	var want, got any
+	if err := errors.Join(json.Unmarshal([]byte(rendered), &want), json.Unmarshal([]byte(defaultstack.KeyPolicy), &got)); err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the template has\n%v\ndefaultstack\n%v", want, got)
 	}
 }

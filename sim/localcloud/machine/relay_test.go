@@ -14,8 +14,6 @@ import (
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
-	"github.com/aws/aws-sdk-go-v2/service/kms"
-	kmstypes "github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/machine"
@@ -50,11 +48,11 @@ func TestRelay(t *testing.T) {
 
 func createKey(t *testing.T) string {
 	t.Helper()
-	out, err := kms.NewFromConfig(cloud.AWS(region)).CreateKey(t.Context(), &kms.CreateKeyInput{KeySpec: kmstypes.KeySpecRsa3072, KeyUsage: kmstypes.KeyUsageTypeSignVerify})
+	out, err := rig.CreateKey(t.Context(), cloud.AWS(region))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return *out.KeyMetadata.KeyId
+	return *out.KeyId
 }
 
 func changesKeys(t *testing.T, c *cluster) {

@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 )
 
@@ -37,16 +38,27 @@ func (r *Rig) createAuthority(ctx context.Context) error {
 
 // CreateAuthority creates the key with which daemons sign their certificates.
 func (r *Rig) CreateAuthority(ctx context.Context) error {
-	client := kms.NewFromConfig(r.AWS(localcloud.Harness))
-	created, err := client.CreateKey(ctx, &kms.CreateKeyInput{KeySpec: types.KeySpecRsa3072, KeyUsage: types.KeyUsageTypeSignVerify})
+	cloud := r.AWS(localcloud.Harness)
+	key, err := CreateKey(ctx, cloud)
 	if err != nil {
-		return fmt.Errorf("create the authority key: %w", err)
+		return err
 	}
-	if _, err := client.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String(AuthorityKey), TargetKeyId: created.KeyMetadata.KeyId}); err != nil {
+	if _, err := kms.NewFromConfig(cloud).CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String(AuthorityKey), TargetKeyId: key.KeyId}); err != nil {
 		return fmt.Errorf("name the authority key: %w", err)
 	}
-	r.authority = aws.ToString(created.KeyMetadata.KeyId)
+	r.authority = aws.ToString(key.KeyId)
 	return nil
+}
+
+// CreateKey creates a CA key with the stack's policy: only instances and the operator may sign.
+func CreateKey(ctx context.Context, cloud aws.Config) (*types.KeyMetadata, error) {
+	created, err := kms.NewFromConfig(cloud).CreateKey(ctx, &kms.CreateKeyInput{
+		KeySpec: types.KeySpecRsa3072, KeyUsage: types.KeyUsageTypeSignVerify, Policy: aws.String(defaultstack.KeyPolicy),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("create the authority key: %w", err)
+	}
+	return created.KeyMetadata, nil
 }
 
 // AlsoTrust lets the rig connect to members that have changed to another authority key. It must be

@@ -21,6 +21,8 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 )
 
 // kind is a resource type.
@@ -78,13 +80,15 @@ func createZone(s *Stack, id string) (attributes, error) {
 	return attributes{"Ref": strings.TrimPrefix(*out.HostedZone.Id, "/hostedzone/")}, nil
 }
 
-// createKey sets the policy only in a [Service], which knows the role of an instance.
+// createKey sets the template's policy in a [Service], which knows the role of an instance. Elsewhere
+// it sets the same policy for the cloud's default roles.
 func createKey(s *Stack, id string) (attributes, error) {
 	p, err := s.properties(id)
 	if err != nil {
 		return nil, err
 	}
 	in := &kms.CreateKeyInput{KeySpec: kmstypes.KeySpec(aws.ToString(p.text("KeySpec"))), KeyUsage: kmstypes.KeyUsageType(aws.ToString(p.text("KeyUsage")))}
+	in.Policy = aws.String(defaultstack.KeyPolicy)
 	if policy, err := json.Marshal(p["KeyPolicy"]); err == nil && s.suffix != "" {
 		in.Policy = aws.String(string(policy))
 	}

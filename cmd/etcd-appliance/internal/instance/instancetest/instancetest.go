@@ -11,15 +11,17 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
-	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config/configtest"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 )
 
 // launched is a launcher that only passes on the instances.
@@ -76,15 +78,16 @@ func settings(t *testing.T) aws.Config {
 	return found
 }
 
-// CreateKey creates an authority key.
+// CreateKey creates an authority key with the stack's policy. It does so as the operator, also on an instance.
 func CreateKey(t *testing.T, alias string) {
 	t.Helper()
-	client := kms.NewFromConfig(settings(t))
-	key, err := client.CreateKey(t.Context(), &kms.CreateKeyInput{KeySpec: types.KeySpecRsa2048, KeyUsage: types.KeyUsageTypeSignVerify})
+	cloud := settings(t).Copy()
+	cloud.Credentials = credentials.NewStaticCredentialsProvider("operator", awsfake.SecretKey, "")
+	key, err := rig.CreateKey(t.Context(), cloud)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := client.CreateAlias(t.Context(), &kms.CreateAliasInput{AliasName: &alias, TargetKeyId: key.KeyMetadata.KeyId}); err != nil {
+	if _, err := kms.NewFromConfig(cloud).CreateAlias(t.Context(), &kms.CreateAliasInput{AliasName: &alias, TargetKeyId: key.KeyId}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -105,7 +105,10 @@ func (d *desk) failsAfterClaim(set ...string) {
 
 // existingKey saves the second that a new one takes, and makes create change its policy.
 func (d *desk) existingKey() string {
-	const policy = `{"Statement": [{"Sid": "SignCertificates", "Condition": {"StringEquals": {"aws:PrincipalArn": "none"}}}]}`
+	const policy = `{"Version": "2012-10-17", "Statement": [
+		{"Effect": "Allow", "Principal": {"AWS": "123456789012"}, "Action": ["kms:*Key*", "kms:*Alias"], "Resource": "*"},
+		{"Sid": "SignCertificates", "Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "kms:Sign", "Resource": "*",
+			"Condition": {"StringEquals": {"aws:PrincipalArn": "none"}}}]}`
 	key, err := kms.NewFromConfig(d.session.aws).CreateKey(d.Context(), &kms.CreateKeyInput{KeySpec: "RSA_2048", KeyUsage: "SIGN_VERIFY", Policy: aws.String(policy)})
 	d.must(err)
 	return "AuthorityKeyArn=" + *key.KeyMetadata.Arn
