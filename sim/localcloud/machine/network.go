@@ -35,7 +35,7 @@ func Laptop() (enter []string, err error) {
 	if err := ip("netns add laptop\nlink add laptop type veth peer name eth0 netns laptop\naddr add 192.168.0.1/30 dev laptop\nlink set laptop up"); err != nil {
 		return nil, err
 	}
-	return []string{"nsenter", "--net=/run/netns/laptop"}, feed("addr add 192.168.0.2/30 dev eth0\nlink set eth0 up\nroute add "+apiAddress+" via 192.168.0.1",
+	return []string{"nsenter", "--net=/run/netns/laptop"}, feed("link set lo up\naddr add 192.168.0.2/30 dev eth0\nlink set eth0 up\nroute add "+apiAddress+" via 192.168.0.1",
 		"ip", "-netns", "laptop", "-batch", "-")
 }
 
