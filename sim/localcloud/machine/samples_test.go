@@ -142,6 +142,10 @@ func always(facts []fact, holds func(fact) bool) bool {
 	return len(facts) > 0 && !slices.ContainsFunc(facts, func(f fact) bool { return !holds(f) })
 }
 
+func (f fact) isUpdating() bool {
+	return strings.HasPrefix(f.stack, "UPDATE_") && strings.HasSuffix(f.stack, "_IN_PROGRESS")
+}
+
 func (f fact) serving() (ids []string) {
 	for _, i := range f.Instances {
 		if i.Etcd.Serves {
@@ -155,6 +159,9 @@ func (f fact) serving() (ids []string) {
 func (s *sample) liesAboutAWS(facts []fact) (lies []string) {
 	if s.Healthy != (s.code == 0) {
 		lies = append(lies, "the exit code contradicts the field healthy")
+	}
+	if s.Healthy && always(facts, fact.isUpdating) {
+		lies = append(lies, "it exits with 0 before the stack's update has ended")
 	}
 	for state, kind := range map[string]string{"UPDATE_IN_PROGRESS": "update", "UPDATE_ROLLBACK_IN_PROGRESS": "rollback"} {
 		if always(facts, func(f fact) bool { return f.stack == state }) && s.Change.Kind != kind {
@@ -200,7 +207,8 @@ func (s *sample) liesAboutMembers(facts []fact, want expected) (lies []string) {
 	lie(!isBad, func(f fact) bool { return len(f.serving()) == 0 }, "no client is served")
 	lie(s.Healthy, func(f fact) bool { return len(f.serving()) != 3 }, "the cluster is not whole")
 	lie(!s.Healthy, func(f fact) bool {
-		return f.Settled(3) == nil && !slices.ContainsFunc(f.Instances, func(i clusterview.Instance) bool { return i.Lifecycle != "" && i.Lifecycle != "InService" })
+		return !f.isUpdating() && f.Settled(3) == nil &&
+			!slices.ContainsFunc(f.Instances, func(i clusterview.Instance) bool { return i.Lifecycle != "" && i.Lifecycle != "InService" })
 	}, "the cluster is whole")
 	// A busy host can make a member miss a probe, and then the rig may see that too.
 	isAlarmed := isBad || s.Verdict.Grade == "warn" || s.Verdict.Remedy != nil

@@ -110,12 +110,19 @@ func TestRemote_TellsWorkFromTrouble(t *testing.T) {
 		screen    string
 	}{
 		"at rest":          {func(*scene) {}, Good, true, `^Healthy. 3 of 3`},
-		"an update begins": {func(s *scene) { rollout(s, Update, 0) }, Busy, true, `^Updating. 3 of 3 members are healthy. The instance refresh is at 33 %.\n\n`},
+		"an update begins": {func(s *scene) { rollout(s, Update, 0) }, Busy, false, `^Updating. 3 of 3 members are healthy. The instance refresh is at 33 %.\n\n`},
 		"an update launches": {func(s *scene) { rollout(s, Update, time.Minute); s.launch("i-d", Launching, time.Minute) },
 			Busy, false, `^Updating. 3 of 3 .* i-d is joining.\n\n.*i-d +- +none +joining`},
 		"an update has promoted": {func(s *scene) { rollout(s, Update, time.Hour); s.promote() }, Busy, false, `^Updating. 4 of 4`},
 		"an update terminates": {func(s *scene) { rollout(s, Update, time.Hour); s.promote(); s.terminate("i-c") },
 			Busy, false, `^Updating. 4 of 4 .* i-c is leaving.\n\n.*i-c [^\n]* leaving`},
+		"an update is between two steps": {func(s *scene) { rollout(s, Update, time.Hour); s.promote(); s.terminate("i-c"); s.remove("i-c") },
+			Busy, false, `^Updating. 3 of 3`},
+		"a refresh is between two steps": {func(s *scene) { rollout(s, Refresh, time.Hour) }, Busy, false, `^Refreshing. 3 of 3`},
+		"an upgrade is between two members": {func(s *scene) {
+			o := s.facts["i-b"]
+			o.Process.Minor, o.Wanted = states.MinorVersion{Major: 3, Minor: 6}, states.MinorVersion{Major: 3, Minor: 7}
+		}, Busy, false, `^Upgrading. 3 of 3`},
 		"the last old member leaves after the update": {func(s *scene) {
 			s.promote()
 			s.terminate("i-c")
@@ -133,7 +140,7 @@ func TestRemote_TellsWorkFromTrouble(t *testing.T) {
 			s.terminate("i-d")
 			s.facts["i-d"] = &states.Observation{Now: noon, Self: states.Self{ID: "i-d"}}
 			s.reports["i-d"] = []states.Report{{Code: states.EtcdFailing, Text: "bad flag"}}
-		}, Busy, true, `^Rolling back. 3 of 3 .* i-d is leaving.\n\n`},
+		}, Busy, false, `^Rolling back. 3 of 3 .* i-d is leaving.\n\n`},
 		"a group grows":        {func(s *scene) { rollout(s, Update, time.Second); s.cloud.Group.Desired = 5 }, Busy, false, `^Updating. 3 of 5`},
 		"it gets no instances": {func(s *scene) { rollout(s, Update, time.Hour); s.cloud.Group.Desired = 5 }, Warn, false, `^Degraded. 3 of 5.*In progress: Updating`},
 		"a replacement": {func(s *scene) { s.terminate("i-c"); s.remove("i-c"); s.launch("i-d", Launching, time.Minute) },

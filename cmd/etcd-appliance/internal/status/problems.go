@@ -57,6 +57,10 @@ func (v *Survey) judge() {
 	if isWarning := v.Verdict.Grade == Warn || v.Verdict.Grade == Bad; len(v.found) == 0 && (isWarning || v.clients().isDisturbed()) {
 		v.badMembers(true, "%s", v.Verdict.Cause)
 	}
+	// All members can be healthy between two steps, and a script waits for the last one.
+	if len(v.found) == 0 && v.IsWorking() {
+		v.during(true, true, "the %s is in progress", v.Change.Kind)
+	}
 	v.Verdict.Remedy = v.remedyOf(v.Verdict.names)
 	v.announceRecovery()
 	v.Healthy, v.Notices = len(v.found) == 0, v.notices()
