@@ -19,7 +19,8 @@ type Record struct {
 	Line    *Line `json:"line,omitempty"`
 	Data    *Data `json:"data,omitempty"`
 	Changes bool  `json:"changes,omitempty"` // a dry run has come to a change
-	// Question awaits an answer. No line break follows it until then.
+	// Question awaits an answer. [PromptEnd] follows its record, by which an earlier release that
+	// resumes the command recognizes a prompt. The line break follows the answer.
 	Question string `json:"question,omitempty"`
 }
 

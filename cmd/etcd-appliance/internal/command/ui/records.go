@@ -23,7 +23,7 @@ func (t *Terminal) send(r plan.Record) bool {
 }
 
 func (p prompt) readRelayed(question string) bool {
-	fmt.Fprint(p.out, plan.Record{Question: question}.Encode())
+	fmt.Fprint(p.out, plan.Record{Question: question}.Encode()+plan.PromptEnd)
 	defer fmt.Fprintln(p.out)
 	return p.in.Scan() && p.in.Text() == "y"
 }
@@ -62,10 +62,10 @@ func (t *Terminal) replay(r plan.Record) {
 // QuestionIn reports whether the unfinished line of a command on an instance awaits an answer. An
 // earlier release sends its prompt as text.
 func QuestionIn(line []byte) (question string, isAsked bool) {
-	if r, isRecord := plan.Decode(line); isRecord {
-		return r.Question, r.Question != ""
-	}
 	text, isAsked := bytes.CutSuffix(line, []byte(plan.PromptEnd))
+	if r, isRecord := plan.Decode(text); isRecord {
+		return r.Question, isAsked && r.Question != ""
+	}
 	return string(text), isAsked && !bytes.HasPrefix(line, []byte{plan.RecordStart})
 }
 
