@@ -188,6 +188,12 @@ func clientURLsOf(members []states.Member) (urls []string) {
 	return urls
 }
 
+// HasKeys reports whether [Migration.DeleteKeys] would delete any.
+func (g *Migration) HasKeys(ctx context.Context) (bool, error) {
+	keys, err := g.ports.Etcd.Keys(ctx, g.endpoints, KeyPrefix)
+	return len(keys) > 0, err
+}
+
 // DeleteKeys deletes what the daemons have written to a cluster that the group has left.
 func (g *Migration) DeleteKeys(ctx context.Context) error {
 	keys, err := g.ports.Etcd.Keys(ctx, g.endpoints, KeyPrefix)

@@ -20,6 +20,12 @@ func (m *Migrate) Leave(ctx context.Context) (Outcome, error) {
 	if len(s.External) == 0 {
 		return Outcome{}, refuse("the cluster has no external members", "add some first: docs/migrate.md#move-out")
 	}
+	if len(s.Group) == 0 && g.Desired == 0 && len(g.Instances) == 0 {
+		if hasKeys, err := m.Cluster.HasKeys(ctx); err == nil && !hasKeys {
+			m.Person.Say("Nothing to change: the group has left the cluster. You can delete its stack.")
+			return Outcome{}, nil
+		}
+	}
 	if err := s.CanLeave(); err != nil {
 		return Outcome{}, &Refusal{Err: err, Hint: "the external members must have a quorum without the group: docs/migrate.md#cancel"}
 	}

@@ -182,6 +182,17 @@ func TestMigrate_ChangesOnlyWhatIsSafe(t *testing.T) {
 	}
 }
 
+func TestMigrate_LeaveHasAPlanOnlyWhileSomethingIsLeft(t *testing.T) {
+	for record, changes := range map[string]bool{"": false, "joined old1": true} {
+		v, isAsked := newMove(), false
+		v.members, v.instances, v.desired, v.record.Value = strings.Fields("old1 old2 old3"), nil, 0, record
+		v.answer = func() bool { isAsked = true; return true }
+		if outcome, err := v.command().Leave(t.Context()); err != nil || outcome.Changed != changes || isAsked != changes {
+			t.Errorf("with the record %q: got %+v and %v, and a prompt: %t", record, outcome, err, isAsked)
+		}
+	}
+}
+
 func TestMigrate_OnlyAPersonGivesUpTheWritesOfDroppedMembers(t *testing.T) {
 	for name, c := range map[string]struct {
 		yes, answer, refuses bool

@@ -169,12 +169,13 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 	if call.Query != "" {
 		return roll.Respond(ctx, &o, out, call.Query)
 	}
-	if f.cancel && call.StopsAt("Sets", "the group's tag back to the version that all members run") {
-		return nil
-	}
 	if f.cancel {
-		running, err := roll.TakeBack(ctx, o)
-		if err == nil {
+		tagged, err := groups.TagValues(ctx, effects.VersionTag)
+		if err != nil {
+			return err
+		}
+		running, err := roll.TakeBack(ctx, o, call.Terminal, tagged)
+		if err == nil && !call.DryRun {
 			fmt.Fprintf(out, "The group %s stays at etcd %s.\n", c.Group, running)
 		}
 		return err

@@ -129,9 +129,17 @@ func takeBack(ctx context.Context, t *testing.T, r *rig.Rig, command string, arg
 	if err := r.Freeze(frozen.ID); err != nil {
 		t.Fatal(err)
 	}
+	cancelChanges := func(want string) {
+		t.Helper()
+		if out, err := tryChange(ctx, t, r, command, append(args, "--cancel", "--json")...); err != nil || !strings.Contains(out, `"changes": `+want) {
+			t.Errorf("%s --cancel --json: got %v, want changes to be %s", command, err, want)
+		}
+	}
+	cancelChanges("false")
 	if out, err := tryChange(ctx, t, r, command, append(args, "--step-timeout=10s")...); err == nil || !strings.Contains(out, "--cancel takes it back") {
 		t.Fatalf("%s: got %v, want no progress", command, err)
 	}
+	cancelChanges("true")
 	runChange(ctx, t, r, command, append(args, "--cancel")...)
 	if err := r.Thaw(frozen.ID); err != nil {
 		t.Fatal(err)
@@ -139,5 +147,6 @@ func takeBack(ctx context.Context, t *testing.T, r *rig.Rig, command string, arg
 	if _, err := r.Wait(ctx, func(v *clusterview.View) error { return v.Settled(3) }); err != nil {
 		t.Fatal(err)
 	}
+	cancelChanges("false")
 	runChange(ctx, t, r, command, append(args, "--cancel")...) // it fails if a member changes meanwhile
 }

@@ -84,7 +84,8 @@ func TestStack_NameIsEnough(t *testing.T) {
 	for change := range prompts {
 		expect(change, 1, `releaseetcd \(account 123456789012, eu-central-1\): [^\n]*\? \[y/N\] (?s:.*)canceled: nothing was changed`)
 	}
-	prompts["allow arn:aws:iam::123456789012:role/app --remove"], prompts["roll --to 3.7 --cancel"+dns] = "Removes", "Sets"
+	prompts["allow arn:aws:iam::123456789012:role/app --remove"] = "Removes"
+	expect("roll --to 3.7 --cancel --json"+dns, 0, `(?s)"changes": false.*Nothing to cancel`)
 	for change, label := range prompts {
 		expect(change+" --yes --json", 0, `(?s)warning: --json is a dry run.*"account": "123456789012".*"dry_run": true,\s+"changes": true.*"label": "`+label)
 	}

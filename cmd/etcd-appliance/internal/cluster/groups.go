@@ -118,6 +118,19 @@ func (g Groups) Capacity(ctx context.Context) (int, error) {
 	return sum, err
 }
 
+// TagValues returns the values that the groups have for a tag. The daemons read an empty one as none.
+func (g Groups) TagValues(ctx context.Context, key string) (values []string, err error) {
+	found, err := g.Describe(ctx)
+	for i := range found {
+		for _, tag := range found[i].Tags {
+			if value := aws.ToString(tag.Value); aws.ToString(tag.Key) == key && value != "" {
+				values = append(values, value)
+			}
+		}
+	}
+	return values, err
+}
+
 // Tag sets tags of all groups, which the daemons read.
 func (g Groups) Tag(ctx context.Context, tags map[string]string) error {
 	for _, one := range g {

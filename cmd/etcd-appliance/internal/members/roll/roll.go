@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
@@ -92,7 +93,8 @@ func (o *Options) say(line string) {
 }
 
 // TakeBack configures the group for the minor that all members still run, and returns that.
-func TakeBack(ctx context.Context, o Options) (running states.MinorVersion, err error) {
+// tagged are the values of the groups' version tags.
+func TakeBack(ctx context.Context, o Options, t *ui.Terminal, tagged []string) (running states.MinorVersion, err error) {
 	observe := func(ctx context.Context) (rollout.State, error) {
 		now := o.look(ctx)
 		state := rollout.State{IsLocked: now.Lock.Owner != ""}
@@ -108,7 +110,28 @@ func TakeBack(ctx context.Context, o Options) (running states.MinorVersion, err 
 	}
 	r := o.rollout()
 	r.Tag = func(ctx context.Context, _ map[string]string) error { return o.Want(ctx, running) }
-	return running, r.TakeBack(ctx, running.String(), map[string]string{effects.VersionTag: running.String()}, observe)
+	return running, r.TakeBack(ctx, t, rollout.Undo{
+		Had: running.String(), Tags: map[string]string{effects.VersionTag: running.String()},
+		IsPending: o.wantsOther(ctx, running, tagged), Observe: observe,
+	})
+}
+
+// wantsOther reports whether the daemons are told to run another minor version. Without a tag, their
+// configuration decides.
+func (o *Options) wantsOther(ctx context.Context, running states.MinorVersion, tagged []string) bool {
+	wanted := tagged
+	if len(tagged) == 0 && o.Daemons != nil {
+		daemons := o.Daemons(ctx)
+		for i := range daemons {
+			if daemons[i].Etcd.Changing {
+				wanted = append(wanted, daemons[i].Etcd.Wanted)
+			}
+		}
+	}
+	return slices.ContainsFunc(wanted, func(version string) bool {
+		minor, _, _ := states.ParseWanted(version) // the cancel also removes a value that is no version
+		return minor != running
+	})
 }
 
 // CheckInstalled returns an error if an instance cannot upgrade in place: it lacks the server, or has

@@ -121,12 +121,22 @@ var ErrBegun = errors.New("a member has already begun the change, so it cannot b
 // looksToSettle outlasts the 20 s in which daemons read tags after an announcement, at one look a second.
 const looksToSettle = 25
 
-// TakeBack sets the tags for what all members still have. A daemon may have read the earlier tags a
-// moment ago, so it watches the members until the daemons have read these.
-func (r *Rollout) TakeBack(ctx context.Context, had string, tags map[string]string, observe func(context.Context) (State, error)) error {
+// Undo is how a change is taken back.
+type Undo struct {
+	Had  string            // what all members must still have
+	Tags map[string]string // that lead to it
+	// IsPending says that the daemons are told to change to something else.
+	IsPending bool
+	Observe   func(context.Context) (State, error)
+}
+
+// TakeBack sets the tags for what all members still have, if a change is pending. A daemon may have
+// read the earlier tags a moment ago, so it watches the members until the daemons have read these.
+// It also does so if none is pending, because an interrupted run may just have set them.
+func (r *Rollout) TakeBack(ctx context.Context, t *ui.Terminal, u Undo) error {
 	check := func(ctx context.Context) error {
-		now, err := observe(ctx)
-		if err == nil && !now.isUntouched(had) {
+		now, err := u.Observe(ctx)
+		if err == nil && !now.isUntouched(u.Had) {
 			err = cli.WithHint(ErrBegun, "run the command without --cancel to complete it")
 		}
 		return err
@@ -134,8 +144,17 @@ func (r *Rollout) TakeBack(ctx context.Context, had string, tags map[string]stri
 	if err := check(ctx); err != nil {
 		return err
 	}
+	if u.IsPending {
+		t.StopsAt("Sets", "the group's tags back, so that all members keep this: "+u.Had)
+	} else {
+		u.Tags = nil
+		t.Say("Nothing to cancel: no change is pending, and all members have this: " + u.Had)
+	}
+	if t.DryRun {
+		return nil
+	}
 	looks := 0
-	return r.Run(ctx, tags, func(ctx context.Context) (Progress, error) {
+	return r.Run(ctx, u.Tags, func(ctx context.Context) (Progress, error) {
 		looks++
 		return Progress{Done: looks >= looksToSettle, Mark: fmt.Sprint(looks)}, check(ctx)
 	})

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -42,9 +44,38 @@ func TestTakeBack_OnlyWhileNothingHasHappened(t *testing.T) {
 	} {
 		now, tagged := c.before, false
 		r := Rollout{Timeout: time.Minute, Tag: func(context.Context, map[string]string) error { now, tagged = c.after, true; return nil }}
-		err := r.TakeBack(t.Context(), "3.6", map[string]string{"version": "3.6"}, func(context.Context) (State, error) { return now, nil })
+		err := r.TakeBack(t.Context(), &ui.Terminal{Out: io.Discard}, undoOf(&now, true))
 		if !errors.Is(err, c.want) || tagged != c.tags {
 			t.Errorf("%s: got %v and tags set: %t, want %v and %t", c.what, err, tagged, c.want, c.tags)
+		}
+	}
+}
+
+func undoOf(now *State, isPending bool) Undo {
+	return Undo{
+		Had: "3.6", Tags: map[string]string{"version": "3.6"}, IsPending: isPending,
+		Observe: func(context.Context) (State, error) { return *now, nil },
+	}
+}
+
+func TestTakeBack_PlansWhatItWouldDo(t *testing.T) {
+	untouched, begun := State{Members: []string{"3.6", "3.6"}}, State{Members: []string{"3.6", "3.7"}}
+	for what, c := range map[string]struct {
+		now                State
+		isPending, changes bool
+		want               error
+	}{
+		"pending":           {untouched, true, true, nil},
+		"nothing to cancel": {untouched, false, false, nil},
+		"begun":             {begun, true, false, ErrBegun},
+	} {
+		for _, isDry := range []bool{true, false} {
+			tagged, terminal := false, &ui.Terminal{Out: io.Discard, DryRun: isDry}
+			r := Rollout{Timeout: time.Minute, Tag: func(context.Context, map[string]string) error { tagged = true; return nil }}
+			err := terminal.Conclude(r.TakeBack(t.Context(), terminal, undoOf(&c.now, c.isPending)))
+			if !errors.Is(err, c.want) || terminal.Plan.Changes != (c.changes && isDry) || tagged != (c.changes && !isDry) {
+				t.Errorf("%s, dry run %t: got %v, changes %t and tags set %t", what, isDry, err, terminal.Plan.Changes, tagged)
+			}
 		}
 	}
 }

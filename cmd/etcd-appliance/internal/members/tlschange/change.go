@@ -149,11 +149,8 @@ func (s *change) apply(ctx context.Context, tags map[string]string, done func([]
 }
 
 // takeBack sets the tags for what all members still have, as inspect says it.
-func (s *change) takeBack(ctx context.Context, had string, tags map[string]string) error {
-	if s.StopsAt("Sets", "the group's tags back, so that all members keep this: "+had) {
-		return nil
-	}
-	err := s.rollout.TakeBack(ctx, had, tags, func(ctx context.Context) (state rollout.State, err error) {
+func (s *change) takeBack(ctx context.Context, had string, tags map[string]string, isPending bool) error {
+	observe := func(ctx context.Context) (state rollout.State, err error) {
 		members, err := s.look(ctx)
 		records, lockErr := s.locks().Through(ctx, s.observer)
 		for i := range members {
@@ -163,8 +160,9 @@ func (s *change) takeBack(ctx context.Context, had string, tags map[string]strin
 		}
 		state.IsLocked = records.Lock.Owner != ""
 		return state, cmp.Or(err, lockErr)
-	})
-	if err == nil {
+	}
+	err := s.rollout.TakeBack(ctx, s.Terminal, rollout.Undo{Had: had, Tags: tags, IsPending: isPending, Observe: observe})
+	if err == nil && isPending && !s.DryRun {
 		fmt.Fprintln(s.Out, "The change is taken back, and no member has changed.")
 	}
 	return err

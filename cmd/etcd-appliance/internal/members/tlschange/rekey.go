@@ -108,7 +108,25 @@ func (r *rekeyer) cancel(ctx context.Context, c *config.Config, closeOld bool) (
 	if closeOld {
 		before = r.fresh.Trust() + " " + before
 	}
-	return r.takeBack(ctx, describeTrust(before), map[string]string{effects.KeyTag: r.names(before)})
+	tagged, err := r.groups.TagValues(ctx, effects.KeyTag)
+	if err != nil {
+		return err
+	}
+	isPending := slices.ContainsFunc(tagged, func(names string) bool { return names != r.names(before) && trustIn(ctx, names) != before })
+	return r.takeBack(ctx, describeTrust(before), map[string]string{effects.KeyTag: r.names(before)}, isPending)
+}
+
+// trustIn returns the keys that a tag names, also by an alias. It is empty if one cannot be read.
+func trustIn(ctx context.Context, names string) states.Trust {
+	var keys []string
+	for name := range strings.FieldsSeq(names) {
+		key, err := connect.Key(ctx, name)
+		if err != nil {
+			return ""
+		}
+		keys = append(keys, string(key.Trust()))
+	}
+	return states.Trust(strings.Join(keys, " "))
 }
 
 // hasAll reports whether a member list is as long as the groups want. A member that was started with

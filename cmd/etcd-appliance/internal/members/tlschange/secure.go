@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
@@ -98,11 +99,17 @@ func (s *securer) tagsFor(e states.Encryption) map[string]string {
 
 // cancel takes back the step that the command line names.
 func (s *securer) cancel(ctx context.Context) error {
-	before := states.Unencrypted
+	before, decisive := states.Unencrypted, effects.KeyTag
 	if s.target == states.Encrypted {
-		before = states.PeersEncrypted
+		before, decisive = states.PeersEncrypted, effects.PlainHTTPTag
 	}
-	return s.takeBack(ctx, before.String(), s.tagsFor(before))
+	tags := s.tagsFor(before)
+	tagged, err := s.groups.TagValues(ctx, decisive)
+	if err != nil {
+		return err
+	}
+	isPending := slices.ContainsFunc(tagged, func(value string) bool { return value != tags[decisive] })
+	return s.takeBack(ctx, before.String(), tags, isPending)
 }
 
 // checkVersion returns an error if a member runs a version with which the daemons would only wait.
