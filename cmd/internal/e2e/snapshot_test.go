@@ -3,7 +3,10 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
+	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -12,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -44,13 +48,7 @@ func TestSnapshot_FilesAndPipes(t *testing.T) {
 	destroy(ctx, t, r, view.InService()[1:]...)
 	saved := c.printsSnapshot(c.on(left, "snapshot", "save", "--from-disk", "-"))
 	r.Cloud.SetOutage("s3", localcloud.NoOutage)
-	for _, args := range []string{ // as for a laptop
-		"snapshot save --from-disk --upload=0a a.db", "snapshot restore --dry-run " + archiveURL + "/hourly/uploaded/0a",
-	} {
-		if out, err := c.on(left, strings.Fields(args)...).CombinedOutput(); err != nil || !strings.Contains(string(out), "revision") {
-			t.Fatalf("%s: %v\n%s", args, err, out)
-		}
-	}
+	fetched := c.savesFromLaptop(left)
 	restore := func(input []byte, flags ...string) *exec.Cmd {
 		cmd := c.on(left, append([]string{"snapshot", "restore", "-"}, flags...)...)
 		cmd.Stdin, cmd.SysProcAttr = bytes.NewReader(input), &syscall.SysProcAttr{Setsid: true} // without a terminal
@@ -60,10 +58,95 @@ func TestSnapshot_FilesAndPipes(t *testing.T) {
 	refuses(t, restore(nil, "--yes"), "standard input is empty")
 	refuses(t, restore(saved[:len(saved)-100], "--yes"), "truncated")
 	refuses(t, restore(saved[:3*4096], "--yes"), "truncated")
-	if out, err := restore(saved, "--yes").CombinedOutput(); err != nil {
+	if out, err := restore(fetched, "--yes").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	c.expect(0, 70)
+}
+
+// savesFromLaptop returns the survivor's data, which travels through the archive.
+func (c *archivedCluster) savesFromLaptop(left *clusterview.Instance) []byte {
+	dir, agent := c.t.TempDir(), c.agentOn(left)
+	var fails atomic.Bool
+	s3 := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(c.cloudURL()) },
+		ModifyResponse: func(r *http.Response) error {
+			if !fails.Load() || !strings.Contains(r.Request.URL.Path, "/uploaded/") {
+				return nil
+			}
+			return errors.New("the download fails")
+		},
+	})
+	defer s3.Close()
+	save := func(args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(c.ctx, rigtest.Daemon(c.t), append([]string{"snapshot", "save", c.Options().Group, "--from-disk"}, args...)...)
+		cmd.Dir, cmd.Env = dir, append(c.Cloud.Env("admin@ada", ""),
+			"AWS_EC2_METADATA_DISABLED=true", "AWS_MAX_ATTEMPTS=1", "AWS_ENDPOINT_URL_SSM="+agent, "AWS_ENDPOINT_URL_S3="+s3.URL)
+		return cmd
+	}
+	fails.Store(true)
+	refuses(c.t, save("a.db"), "Bad Gateway")
+	if files, _ := os.ReadDir(dir); len(files) > 0 {
+		c.t.Fatalf("a failed download has left %v", files)
+	}
+	fails.Store(false)
+	if out, err := save("a.db").CombinedOutput(); err != nil || !strings.Contains(string(out), "from the disk of "+left.ID) {
+		c.t.Fatalf("%v\n%s", err, out)
+	}
+	refuses(c.t, save("a.db"), "already exists")
+	c.printsSnapshot(save("-"))
+	data, err := os.ReadFile(filepath.Join(dir, "a.db"))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return data
+}
+
+// agentOn returns the URL of a Systems Manager that reaches only one instance. The rig's instances
+// have no SSM Agent, because they share this machine's /run.
+func (c *archivedCluster) agentOn(in *clusterview.Instance) string {
+	dir := c.t.TempDir()
+	// Without the daemon's responses, the relay chooses any instance that accepts commands.
+	err := errors.Join(os.Symlink(rigtest.Daemon(c.t), filepath.Join(dir, "etcd-appliance")), os.Symlink("/bin/false", filepath.Join(dir, "curl")))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	var results sync.Map
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var request struct {
+			CommandID   string
+			InstanceIDs []string
+			Parameters  struct{ Commands []string }
+		}
+		json.NewDecoder(r.Body).Decode(&request)
+		response, isSent := results.Load(request.CommandID)
+		switch {
+		case isSent:
+		case request.InstanceIDs[0] != in.ID:
+			w.WriteHeader(http.StatusBadRequest)
+			response = map[string]string{"__type": "InvalidInstanceId"}
+		default:
+			line := strings.Replace(request.Parameters.Commands[0], "base64 -d", "base64 -d | sed s,/run/etcd-appliance-commands,"+dir+"/jobs,", 1)
+			cmd := exec.CommandContext(c.ctx, "sh", "-c", line)
+			cmd.Env = append(c.on(in).Env, "PATH="+dir+":"+os.Getenv("PATH"))
+			out, err := cmd.Output()
+			id := rand.Text()
+			results.Store(id, map[string]string{"Status": map[bool]string{true: "Success", false: "Failed"}[err == nil], "StandardOutputContent": string(out)})
+			response = map[string]any{"Command": map[string]string{"CommandId": id}}
+		}
+		json.NewEncoder(w).Encode(response)
+	}))
+	c.t.Cleanup(agent.Close)
+	return agent.URL
+}
+
+func (c *archivedCluster) cloudURL() (endpoint *url.URL) {
+	for _, variable := range operatorEnv(c.Rig) {
+		if text, found := strings.CutPrefix(variable, "AWS_ENDPOINT_URL="); found {
+			endpoint, _ = url.Parse(text)
+		}
+	}
+	return endpoint
 }
 
 // printsSnapshot returns the standard output of a command, which must be only a snapshot.
@@ -80,13 +163,7 @@ func (c *archivedCluster) printsSnapshot(cmd *exec.Cmd) []byte {
 
 // killsSaveAtEachDownload ends snapshot save at its first download, its second, and so on, until it succeeds.
 func (c *archivedCluster) killsSaveAtEachDownload(in *clusterview.Instance) {
-	var endpoint *url.URL
-	for _, variable := range operatorEnv(c.Rig) {
-		if text, found := strings.CutPrefix(variable, "AWS_ENDPOINT_URL="); found {
-			endpoint, _ = url.Parse(text)
-		}
-	}
-	dir := c.t.TempDir()
+	dir, endpoint := c.t.TempDir(), c.cloudURL()
 	for fatal := int32(1); ; fatal++ {
 		var downloads atomic.Int32
 		reached := make(chan bool, 1)
