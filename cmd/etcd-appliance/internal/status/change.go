@@ -85,7 +85,7 @@ func (v *Survey) change() *Change {
 		c.Kind = Restart
 	case len(c.Leaving) > 0:
 		c.Kind = Termination
-	case v.hasNewSurplus():
+	case v.hasNewSurplus() && v.IsListed(): // otherwise the new instance may not have joined
 		c.Kind, steps = Replacement, append(steps, "The group has yet to terminate an instance.")
 	default:
 		return nil

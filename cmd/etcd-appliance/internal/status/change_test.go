@@ -190,6 +190,16 @@ func TestRemote_TellsWorkFromTrouble(t *testing.T) {
 	}
 }
 
+// Beside "do not terminate an instance", a termination must not look like the next step.
+func TestChange_AnnouncesNoTerminationWithoutAQuorum(t *testing.T) {
+	s := newScene()
+	s.loseQuorum()
+	s.launch("i-d", Launching, time.Minute)
+	if screen := s.survey().Screen(noon); strings.Contains(screen, "yet to terminate") {
+		t.Error(screen)
+	}
+}
+
 func TestRemedy_AnnouncesRecoveryOfAnyRelease(t *testing.T) {
 	for _, s := range []Status{{RecoversAt: new(noon.Add(time.Minute)), Why: "other words"}, {Why: "waiting up to 1m0s before this instance replaces the cluster"}} {
 		s.Instance = "i-b"
@@ -230,5 +240,29 @@ func TestChange_IsWorkOnThePageAndRaisesNoAlarm(t *testing.T) {
 	}
 	if vitals := b.Vitals(b.Latest()); vitals.Problems > 0 || vitals.Serving != 1 {
 		t.Errorf("%+v", vitals)
+	}
+}
+
+// Otherwise CloudWatch shows the last step until the next heartbeat.
+func TestSummary_ChangesWithEachStepThatStatusShows(t *testing.T) {
+	o, b := leading(), newBoard()
+	var last Summary
+	for i, step := range []func(){
+		func() {},
+		func() {
+			o.Claim.Record = states.ClaimRecord{Members: []states.ClaimMember{{ID: "i-a"}}, Restore: states.Restore{Cluster: 7, Review: true}}
+		},
+		func() { o.Claim.Record.Restore.Review = false },
+		func() {
+			o.Process.Minor, o.Wanted = states.MinorVersion{Major: 3, Minor: 6}, states.MinorVersion{Major: 3, Minor: 7}
+		},
+	} {
+		step()
+		b.turn(o, &states.Decision{To: states.LeadingHousekeeping})
+		now := b.Summary(b.Latest())
+		if now == last {
+			t.Errorf("step %d sends no status", i)
+		}
+		last = now
 	}
 }

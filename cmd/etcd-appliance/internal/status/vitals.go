@@ -80,6 +80,7 @@ type Summary struct {
 	state                            states.State
 	serving, ready, archived, locked bool
 	terminating, unserved, lost      bool
+	review, changing                 bool
 	reports, members, healthy        int
 	drift                            states.Fact
 }
@@ -92,6 +93,7 @@ func (b *Board) Summary(s *Snapshot) Summary {
 	return Summary{
 		s.Decision.To, s.takesWrites(now), ready, !f.Archive.Complete.IsZero(), f.Cluster.Upgrade.Lock.Owner != "",
 		f.Ending.Terminating == states.Yes, unserved, unserved && s.Ended.Sub(f.Service.Unserved) >= electing,
+		s.clients().Review, f.Changing(),
 		len(s.Decision.Reports), len(f.Cluster.Members), s.healthyVoters(), b.dns(s).Drift.Is,
 	}
 }
