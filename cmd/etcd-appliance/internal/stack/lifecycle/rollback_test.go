@@ -40,6 +40,11 @@ func TestCancel_RollsBackAndSeesTheCluster(t *testing.T) {
 	d.releaseAt("back to those")
 	d.expect(d.typed("--cancel"), "prod is rolled back and healthy")
 	d.expect(d.typed("--cancel"), "already rolled back.*rolled back and healthy")
+	d.session.DryRun = true
+	if err := d.session.Conclude(d.typed("--cancel")); err != nil || d.session.Plan.Changes {
+		t.Errorf("got %v, and a plan that changes something: %t", err, d.session.Plan.Changes)
+	}
+	d.session.DryRun = false
 	if got := d.stack().parameters["InstanceType"]; got != "m6i.large" {
 		t.Errorf("the instance type is %s, want m6i.large", got)
 	}
