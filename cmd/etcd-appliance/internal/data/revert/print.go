@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
@@ -19,7 +20,14 @@ type printer struct {
 	request     operation.RevertRequest
 	at          string // as it was typed
 	sourceTime  time.Time
+
+	hasKubernetes bool // the plan brings back one of its objects
 }
+
+// garbageCollectorWarning also applies to an atomic revert: the collector remembers the UIDs of
+// deleted owners, and does not look them up again.
+const garbageCollectorWarning = "unless kube-controller-manager is stopped during the revert, its garbage collector " +
+	"deletes Kubernetes objects again: docs/recovery.md#bring-back-a-kubernetes-namespace"
 
 func (p *printer) Warn(text string) { fmt.Fprintln(p.errOut, "warning:", text) }
 
@@ -34,6 +42,7 @@ func (p *printer) Compare(source *archive.Plan, revision int64) {
 func (p *printer) Change(d archive.Difference) {
 	switch key, then, now := cli.Readable([]byte(d.Key)), d.Then.GetValue(), d.Now.GetValue(); {
 	case d.Now == nil:
+		p.hasKubernetes = p.hasKubernetes || strings.HasPrefix(d.Key, "/registry/")
 		fmt.Fprintf(p.out, "+ %s = %s\n", key, cli.Readable(then))
 	case d.Then == nil:
 		fmt.Fprintf(p.out, "- %s (now %s)\n", key, cli.Readable(now))
@@ -64,6 +73,9 @@ func (p *printer) samePlan(revision int64) string {
 
 // finish prints the result, or returns it as an error.
 func (p *printer) finish(r operation.RevertResult, err error) error {
+	if p.hasKubernetes { // here, so that a long plan does not hide it
+		p.Warn(garbageCollectorWarning)
+	}
 	all := r.Restored + r.Deleted
 	keys := cli.Plural(all, "key", "keys")
 	counts := fmt.Sprintf("%d restored, %d deleted, %d skipped", r.Restored, r.Deleted, r.Skipped)

@@ -3,9 +3,12 @@ package revert
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -39,6 +42,26 @@ func TestRevert_SaysWhatHappenedAndHowToContinue(t *testing.T) {
 		}
 		if (err != nil) != (c.err != nil) || !strings.Contains(out.String(), c.says) {
 			t.Errorf("want %q and the error %v, got %q", c.says, c.err, &out)
+		}
+	}
+}
+
+func TestRevert_WarnsOnceIfKubernetesObjectsComeBack(t *testing.T) {
+	value := &mvccpb.KeyValue{}
+	for _, c := range []struct {
+		change   archive.Difference
+		warnings int
+	}{
+		{archive.Difference{Key: "/registry/pods/shop/web", Then: value}, 1},
+		{archive.Difference{Key: "/registry/pods/shop/web", Now: value}, 0},
+		{archive.Difference{Key: "/app/registry/a", Then: value}, 0},
+	} {
+		var errOut strings.Builder
+		p := printer{out: io.Discard, errOut: &errOut}
+		p.Change(c.change)
+		p.Change(c.change)
+		if err := p.finish(operation.RevertResult{Restored: 2}, nil); err != nil || strings.Count(errOut.String(), "kube-controller-manager") != c.warnings {
+			t.Errorf("%+v: want %d warnings, got %q, %v", c.change, c.warnings, &errOut, err)
 		}
 	}
 }
