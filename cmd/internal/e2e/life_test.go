@@ -115,7 +115,7 @@ func form(ctx context.Context, t *testing.T) *life {
 	o := defaultStack(t)
 	o.EtcdVersion, o.Look = "3.6", 250*time.Millisecond
 	o.Args = []string{"--dns-ttl=" + lifeTTL.String(), "--dns-propagation=" + lifePropagation.String()}
-	needsRoot(t, "kube-apiserver", "openssl", "node")
+	needsRoot(t, "kube-apiserver", "kube-controller-manager", "openssl", "node")
 	examples := buildExamples(t)
 	r := rigtest.Open(ctx, t, o)
 	r.Cloud.Record()
@@ -231,12 +231,15 @@ func (l *life) rekey() {
 // revert follows "Revert keys" in docs/recovery.md, for the keys that were written first and for a
 // namespace of Kubernetes.
 func (l *life) revert() {
+	l.defineWidgets()
+	stopControllers := l.startControllers()
 	shop, other := l.createNamespace("shop"), l.createNamespace("shop-2")
 	at, _ := l.moment()
 	prefix := ledgerPrefix + "TestLife/0"
 	l.run("etcdctl del --prefix " + prefix + " | grep -v '^0$'\netcdctl put " + prefix + "-stray wrong")
 	shop.delete()
 	other.delete()
+	eventually(l.ctx, l.t, func() error { return errors.Join(shop.isGone(), other.isGone()) })
 	l.must(l.Archived(l.ctx))
 
 	m := l.login(l.Latest().InService()[0])
@@ -246,9 +249,12 @@ func (l *life) revert() {
 		l.t.Errorf("a key that was created after %s is left: %s", at, stray)
 	}
 
+	stopControllers()
 	l.t.Log(m.run(exampleTime.ReplaceAllString(stepsFor(l.t, "recovery.md", 1)[0], at)))
+	defer l.startControllers()()
+	shop.awaitGarbageCollector()
 	shop.isBack()
-	other.isGone()
+	l.must(other.isGone())
 }
 
 // restore follows "Restore" in docs/recovery.md: it goes back to a moment, and undoes that.
