@@ -254,7 +254,7 @@ machines: $(IAM) .cache/machines/base .cache/released/$(PREVIOUS)/etcd-appliance
 	cp .cache/released/$(PREVIOUS)/etcd-appliance .cache/machines/previous
 
 # The tests that take the stack of create through its life.
-WALK := ^(TestManual|TestMistakes)$$
+WALK := ^(TestManual|TestMistakes|TestApplication)$$
 
 # MACHINES=keep keeps the machines running until Ctrl-C, and TESTFLAGS='-run TestCluster/form' selects tests: docs/dev/testing.md.
 .PHONY: machine-test walk machine-rest

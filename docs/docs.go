@@ -6,8 +6,11 @@ import (
 	"strings"
 )
 
+// Pages is the address of the manual, for readers without a checkout.
+const Pages = "https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/"
+
 // Reports is the address of the page about all reports.
-const Reports = "https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md"
+const Reports = Pages + "reports.md"
 
 //go:embed reports.md
 var reports string

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -23,6 +24,7 @@ import (
 type admitFlags struct {
 	access.Application
 	members cluster.Flags
+	days    int
 }
 
 // newAdmitCommand gives an application everything that it needs to connect.
@@ -32,20 +34,27 @@ func newAdmitCommand() *cobra.Command {
 		Use:   "admit NAME --prefix PREFIX",
 		Short: "give an application a user, a key prefix and a certificate",
 		Long: `Create the etcd user and role NAME, grant them the prefixes, and print the client's
-settings. The command writes a certificate to --dir, or with --role lets that IAM
-role request its own.
+settings.
+
+With --role, the application gets and renews its certificates with that IAM role, and
+the command prints the step to take on its machine. Without it, the command writes one
+certificate to --dir, which you must copy and renew yourself.
 
 No prefix is enforced until authentication is enabled. --enforce enables it, after
 it has shown which clients that would lock out.
 
 It is safe to repeat. It adds what is missing, and keeps the prefixes of earlier runs.`,
-		Example: "  etcd-appliance admit app --prefix /app/ --enforce --stack prod\n" +
-			"  etcd-appliance admit app --prefix /app/ --role arn:aws:iam::123456789012:role/app --stack prod",
+		Example: "  etcd-appliance admit app --prefix /app/ --role arn:aws:iam::123456789012:role/app --stack prod\n" +
+			"  etcd-appliance admit app --prefix /app/ --enforce --stack prod",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
 				return err
 			}
-			f.User = args[0]
+			f.User, f.GetsPassword = args[0], f.GetsPassword || f.PasswordHash != nil
+			f.NoUser = f.NoUser || f.GetsPassword
+			if cmd.Flags().Changed("days") {
+				return f.SetDays(f.days)
+			}
 			return nil
 		},
 	}, command.Spec{
@@ -62,33 +71,54 @@ It is safe to repeat. It adds what is missing, and keeps the prefixes of earlier
 	flags.BoolVar(&f.ReadOnly, "read-only", false, "grant no writes")
 	config.AddSetting(flags, "role", &f.Role, "", config.Optional(access.ParseRole)).Usage = "`ARN` of the application's IAM role, which then requests its own certificates"
 	flags.StringVar(&f.Dir, "dir", ".", "output `directory`")
-	flags.IntVar(&f.Days, "days", 90, "validity period in days")
+	flags.IntVar(&f.days, "days", 90, "validity period of a certificate in days; with --role, 30 unless given")
+	config.DurationVar(flags, &f.Life, "valid-for", 0, "validity period instead of --days, such as 10m to try the renewal")
+	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user from the certificate, as etcd's JSON gateway requires")
+	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and replace the user's password with a random one, which is printed")
+	flags.BytesBase64Var(&f.PasswordHash, "password-hash", nil, "the password that another machine has chosen")
+	_ = flags.MarkHidden("password-hash")
 	flags.BytesBase64Var(&f.PublicKey, "public-key", nil, "print a certificate for this key, and write no files")
 	_ = flags.MarkHidden("public-key") // for a command that another machine has sent
 	command.AddQueryFlag(flags)
 	cli.StaysHere.Set(flags, "dir")
 	cli.Public.Set(flags, "role")
-	cli.Selects.Set(flags, "role")
+	cli.Selects.Set(flags, "role", "password-hash")
 	f.members.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
-	_ = cmd.MarkFlagRequired("prefix") // the flag exists
+	cmd.MarkFlagsOneRequired("prefix", "role")
 	cmd.MarkFlagsMutuallyExclusive("role", "dir")
-	cmd.MarkFlagsMutuallyExclusive("role", "days")
+	cmd.MarkFlagsMutuallyExclusive("days", "valid-for")
 	return cmd
 }
 
 func (f *admitFlags) run(ctx context.Context, c *command.Call) error {
 	if c.Query != "" {
-		return relay.Respond(ctx, c.Out, c.Query, f.grants(c))
+		return relay.Respond(ctx, c.Out, c.Query, f.Query(f.connector(c)), f.Admitted(f.connector(c)))
 	}
 	if _, err := f.confirm(ctx, c, nil); err != nil {
-		return err
+		return unlessNothingToChange(err)
 	}
 	etcd, err := f.members.Connect(ctx, c.Target)
 	if err != nil {
 		return err
 	}
 	defer etcd.Close()
-	return f.Admit(ctx, etcd.Config, etcd.Etcd, etcd.Endpoints, c.Out)
+	return f.withPassword(c, func() error { return f.Admit(ctx, etcd, c.Out) })
+}
+
+// withPassword chooses the password, if this machine is to, and prints it once it is set.
+func (f *admitFlags) withPassword(c *command.Call, admit func() error) error {
+	if !f.GetsPassword || f.PasswordHash != nil {
+		return admit()
+	}
+	password, err := f.NewPassword()
+	if err != nil {
+		return err
+	}
+	if err := admit(); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.Out, "\n# The password is shown only once:\nexport ETCDCTL_USER=%s:%s\n", f.User, password)
+	return nil
 }
 
 // send prompts on this machine, and keeps the private key here.
@@ -100,16 +130,41 @@ func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
 	observer.Args = c.Line()
 	settings, err := f.confirm(ctx, c, observer)
 	if err != nil {
-		return err
+		return unlessNothingToChange(err)
 	}
 	if f.Enforce {
 		_ = c.Command.Flags().Set("yes", "true") // the flag exists
 	}
-	return f.AdmitThrough(ctx, &settings, c.Out, func(out io.Writer, flags ...string) error { return c.Send(ctx, out, c.Line(flags...)) })
+	return f.withPassword(c, func() error {
+		return f.AdmitThrough(ctx, &settings, c.Out, func(out io.Writer, flags ...string) error { return c.Send(ctx, out, c.Line(flags...)) })
+	})
 }
 
-func (f *admitFlags) grants(c *command.Call) relay.Query[access.Grants] {
-	return f.Query(func(ctx context.Context) (*cluster.Connection, error) { return f.members.Connect(ctx, c.Target) })
+func (f *admitFlags) connector(c *command.Call) func(context.Context) (*cluster.Connection, error) {
+	return func(ctx context.Context) (*cluster.Connection, error) { return f.members.Connect(ctx, c.Target) }
+}
+
+// lacksNothing reports whether a dry run has nothing to change. Without a role, there is always a
+// new certificate.
+func (f *admitFlags) lacksNothing(ctx context.Context, c *command.Call, observer *relay.Observer) bool {
+	if !c.DryRun || f.Role == "" || f.GetsPassword {
+		return false
+	}
+	isAdmitted, err := f.Admitted(f.connector(c)).Through(ctx, observer)
+	if err != nil {
+		c.Show("Unchecked", "what the application has already: %v", err)
+	}
+	return isAdmitted && err == nil
+}
+
+// errNothingToChange ends a dry run without a plan.
+var errNothingToChange = errors.New("nothing to change")
+
+func unlessNothingToChange(err error) error {
+	if errors.Is(err, errNothingToChange) {
+		return nil
+	}
+	return err
 }
 
 // confirm returns the settings if the application is to be admitted.
@@ -120,7 +175,7 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *rel
 	}
 	grants := access.Grants{IsEnforced: true}
 	if err == nil && f.Enforce {
-		grants, err = f.grants(c).Through(ctx, observer)
+		grants, err = f.Query(f.connector(c)).Through(ctx, observer)
 	}
 	switch {
 	case err != nil:
@@ -128,6 +183,9 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *rel
 	case grants.Obstacle != "":
 		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
 			"omit --enforce, and see docs/identity.md#enable-authentication")
+	case grants.IsEnforced && f.lacksNothing(ctx, c, observer):
+		c.Say("Nothing to change: " + f.User + " is admitted.")
+		return settings, errNothingToChange
 	case grants.IsEnforced && c.StopsAt("Admits", f.Grant()):
 		return settings, ui.ErrCanceled
 	case grants.IsEnforced:

@@ -29,8 +29,9 @@ func newAllowCommand() *cobra.Command {
 application runs etcd-appliance cert --from, and needs no secret or access to
 the CA key. Without arguments, list the allowed roles.
 
-Each role maps to one etcd user, which cannot be root. Certificates remain valid
-for 24 hours, even if you remove the role.`,
+Each role maps to one etcd user, which cannot be root. Its certificates are valid
+for 24 hours, unless admit has set another period for the user. They remain
+valid if you remove the role.`,
 		Example: "  etcd-appliance allow prod\n  etcd-appliance allow prod arn:aws:iam::123456789012:role/app --user app",
 		Args:    cobra.MaximumNArgs(1),
 	}, command.Spec{

@@ -1,15 +1,25 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
@@ -18,8 +28,11 @@ import (
 // certificateFlags are the flags of cert.
 type certificateFlags struct {
 	access.Certificate
-	noUser bool
-	every  time.Duration // between two renewals; 0: the command ends
+	members   cluster.Flags
+	days      int
+	every     time.Duration // between two renewals; 0: the command ends
+	installs  bool
+	installed access.Installation
 }
 
 // newCertCommand creates a client's certificate.
@@ -35,58 +48,129 @@ reused, so clients can reload the certificate at any time.
 If etcd authentication is enabled, the certificate authenticates the client as
 the user NAME. Use --no-user for clients that authenticate with a password.
 
-Applications use --from to request a 24-hour certificate from a member. Their
-IAM role must first be allowed with etcd-appliance allow.
+Applications use --from to request a certificate from a member, with the IAM
+role that admit has allowed. --install also sets up a systemd timer that renews
+it. In a container, use --every instead.
 
 Without --from, the command requires the kms:Sign permission. Anyone with that
 permission can issue a certificate for any user, including root. etcd accepts a
 certificate until it expires.`,
 		Example: "  etcd-appliance cert prod --user app\n" +
-			"  etcd-appliance cert --user app --from prod.etcd-prod.internal --authority-key alias/etcd-prod",
+			"  etcd-appliance cert --user app --from prod.etcd-prod.internal --authority-key alias/etcd-prod --dir /etc/app --install",
 	}, command.Spec{
 		Prints: command.Script, When: func(_ *command.Call, spec *command.Spec) { spec.Endless = f.every != 0 },
-	}, func(ctx context.Context, call *command.Call) error {
-		if err := f.Check(); err != nil {
-			return err
-		}
-		if f.every != 0 && (f.From == "" || f.every < time.Second || f.every > issuer.Life/2) {
-			return cli.UsageError(cli.WithHint(fmt.Errorf("flag --every: %s is out of range, or --from is missing", f.every), "use --from and an interval of at most 12h: the cluster issues 24-hour certificates"))
-		}
-		c, err := call.Config()
-		if err != nil {
-			return err
-		}
-		if err := f.Create(ctx, &c, call.Out); err != nil || f.every == 0 {
-			return err
-		}
-		f.keep(ctx, &c, cli.NewLogger("auto", "info", call.Err))
-		return nil
-	})
+	}, f.run)
 	flags := cmd.Flags()
 	flags.StringVar(&f.User, "user", "", "etcd user (the certificate's common name)")
 	flags.StringVar(&f.From, "from", "", "request the certificate from this cluster (HOST or HOST:PORT) using your IAM role")
+	flags.BoolVar(&f.installs, "install", false, "with --from: also install and start a systemd timer that renews the certificate")
+	flags.StringVar(&f.Owner, "owner", "", "`user` or user:group that is to own the files")
+	flags.StringVar(&f.installed.Timer.Restart, "restart", "", "with --install: systemd `unit` to restart after each renewal")
+	flags.StringVar(&f.installed.UnitDir, "unit-dir", "/etc/systemd/system", "with --install: directory of the units")
+	_ = flags.MarkHidden("unit-dir") // the flag exists
 	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate at this interval, such as 8h")
-	flags.BoolVar(&f.noUser, "no-user", false, "omit the user, for password authentication or when authentication is disabled")
+	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user, for password authentication or when authentication is disabled")
 	flags.StringVar(&f.Dir, "dir", ".", "output directory")
-	flags.IntVar(&f.Days, "days", 90, "validity period in days")
+	flags.IntVar(&f.days, "days", 90, "validity period in days")
 	cli.NamesCluster.Set(flags, "from")
-	config.AddSettings(flags, []config.Usage{
-		{"authority-key", "KMS key that signs the cluster's certificates"},
-		{"cluster-name", "cluster name"},
-		{"hosted-zone", "hosted zone of the cluster, for the printed address"},
-		{"trusted-ca-file", "with --from: CA certificate of the cluster, instead of --authority-key"},
-		{"config", "the daemon's configuration file"},
-	}...)
+	cli.Selects.Set(flags, "owner", "restart", "unit-dir")
+	f.members.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
+	flags.Lookup("trusted-ca-file").Usage = "with --from: CA certificate of the cluster, instead of --authority-key"
 	cmd.MarkFlagsMutuallyExclusive("user", "no-user")
-	cmd.MarkFlagsMutuallyExclusive("from", "no-user")
 	cmd.MarkFlagsMutuallyExclusive("from", "days")
+	cmd.MarkFlagsMutuallyExclusive("install", "every")
 	cmd.MarkFlagsOneRequired("user", "no-user")
 	return cmd
 }
 
+func (f *certificateFlags) run(ctx context.Context, call *command.Call) error {
+	if err := cmp.Or(f.SetDays(f.days), f.Check(), f.checkRenewal()); err != nil {
+		return err
+	}
+	c, err := call.Config()
+	if err != nil {
+		return err
+	}
+	if f.installs {
+		return f.install(ctx, call, &c)
+	}
+	certificate, err := f.Create(ctx, &c, call.Out)
+	switch {
+	case err != nil:
+		return err
+	case f.every != 0:
+		f.keep(ctx, &c, certificate, cli.NewLogger("auto", "info", call.Err))
+	case f.From == "" && f.User != "root": // a member records what it signs, and root is no application
+		access.RemarkOnRecord(call.Out, f.record(ctx, call, f.Record(certificate)))
+	}
+	return nil
+}
+
+func (f *certificateFlags) checkRenewal() error {
+	switch {
+	case f.every != 0 && (f.From == "" || f.every < time.Second || f.every > issuer.Life/2):
+		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --every: %s is out of range, or --from is missing", f.every), "use --from and an interval of at most 12h"))
+	case f.installs && f.From == "":
+		return cli.UsageError(cli.WithHint(errors.New("--install requires --from"), "run etcd-appliance admit with --role, which prints the whole command"))
+	case !f.installs && f.installed.Timer.Restart != "":
+		return cli.UsageError(errors.New("--restart requires --install"))
+	}
+	return nil
+}
+
+// install gives the timer the flags of this call.
+func (f *certificateFlags) install(ctx context.Context, call *command.Call, c *config.Config) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	t := &f.installed.Timer
+	t.Program, t.User, t.From, t.Dir = program, f.User, f.From, absolute(f.Dir)
+	if _, isGiven := c.Sources["trusted-ca-file"]; isGiven {
+		t.CA = absolute(c.TLS.Clients.CA)
+	} else {
+		t.AuthorityKey = c.TLS.SigningKey()
+	}
+	if err := t.Check(); err != nil {
+		return err
+	}
+	f.installed.Certificate = &f.Certificate
+	return f.installed.Install(ctx, c, call.Out)
+}
+
+// absolute leaves a path relative if the working directory is unknown, which the timer's check refuses.
+func absolute(path string) string {
+	whole, _ := filepath.Abs(path)
+	return cmp.Or(whole, path)
+}
+
+// record stores the expiry of a certificate in its cluster, if this call names a way to it.
+func (f *certificateFlags) record(ctx context.Context, call *command.Call, record issued.Certificate) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	c, err := f.members.Config(call.Target)
+	var observer *relay.Observer
+	switch {
+	case err != nil:
+		return err
+	case !f.members.NamesMembers(&c):
+		return cli.WithHint(errors.New("no member is specified"), "Name the cluster, or add --endpoints.")
+	case call.Stack != nil && len(f.members.Endpoints) == 0 && !call.Stack.HasRoute(ctx, &c):
+		if observer, err = call.Observe(ctx); err != nil {
+			return err
+		}
+		text, _ := json.Marshal(record) // it has no value that can fail
+		observer.Args = append(observer.Args, "--issued="+base64.StdEncoding.EncodeToString(text))
+	}
+	connect := func(ctx context.Context) (*cluster.Connection, error) { return f.members.Connect(ctx, call.Target) }
+	_, err = access.Recording(&record, connect).Through(ctx, observer)
+	return err
+}
+
 // keep renews the certificate until ctx ends.
-func (f *certificateFlags) keep(ctx context.Context, c *config.Config, log zerolog.Logger) {
-	for wait := f.every; ; {
+func (f *certificateFlags) keep(ctx context.Context, c *config.Config, first *x509.Certificate, log zerolog.Logger) {
+	interval := access.RenewalInterval(f.every, first)
+	for wait := interval; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -94,11 +178,12 @@ func (f *certificateFlags) keep(ctx context.Context, c *config.Config, log zerol
 		}
 		certificate, err := f.Write(ctx, c)
 		if err != nil {
-			wait = min(f.every, time.Minute)
+			wait = min(interval, time.Minute)
 			log.Error().Err(err).Str("hint", cli.HintOf(err)).Dur("retry_in", wait).Msg("cannot renew the certificate")
 			continue
 		}
-		wait = f.every
+		interval = access.RenewalInterval(f.every, certificate)
+		wait = interval
 		log.Info().Time("not_after", certificate.NotAfter).Msg("renewed the certificate")
 	}
 }

@@ -2,19 +2,36 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 )
 
 // newObserveCommand is the instance's side of [command.Call.Observe].
 func newObserveCommand() *cobra.Command {
-	return command.New(&cobra.Command{
+	var record []byte
+	cmd := command.New(&cobra.Command{
 		Use: "observe", Short: "print the result of a query for another machine", Hidden: true,
 	}, command.Spec{Credentials: command.Observer, Prints: command.Data, Endless: true}, func(ctx context.Context, c *command.Call) error {
-		return relay.Respond(ctx, c.Out, c.Query, look.Survey(c.Target), look.Now(c.Target))
+		var certificate issued.Certificate
+		if record != nil {
+			if err := json.Unmarshal(record, &certificate); err != nil {
+				return fmt.Errorf("flag --issued: %w", err)
+			}
+		}
+		connect := func(ctx context.Context) (*cluster.Connection, error) {
+			return new(cluster.Flags).Connect(ctx, c.Target)
+		}
+		return relay.Respond(ctx, c.Out, c.Query, look.Survey(c.Target), look.Now(c.Target), access.Recording(&certificate, connect))
 	})
+	cmd.Flags().BytesBase64Var(&record, "issued", nil, "the certificate for the query issued, as JSON")
+	return cmd
 }

@@ -4,21 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
 
 // newRenewalTemplate prints the units that renew a client certificate. With output they go to that directory.
 func newRenewalTemplate(output *string) *cobra.Command {
-	var r templates.Renewal
+	var r access.Renewal
 	cmd := &cobra.Command{
 		Use: "renewal", Short: "systemd service and timer that renew a client certificate; -o DIR writes both files", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -26,7 +24,12 @@ func newRenewalTemplate(output *string) *cobra.Command {
 				return cli.UsageError(cli.WithHint(errors.New("the cluster is not named"),
 					"give --authority-key and --cluster-name, or --from with --authority-key or --trusted-ca-file, as for etcd-appliance cert"))
 			}
-			r.Name = access.RenewalUnit(r.User)
+			if err := r.Check(); err != nil {
+				return err
+			}
+			if r.From == "" {
+				cmd.PrintErrln("warning: without --from, the machine needs kms:Sign, which a stack grants only to its operator. Prefer etcd-appliance admit --role.")
+			}
 			units := r.Files()
 			if *output != "" && !files.IsStandardOutput(*output) {
 				return writeFiles(cmd.Context(), *output, units)
@@ -41,28 +44,18 @@ func newRenewalTemplate(output *string) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	path := unitWord(`/[\w./@+-]*`, "an absolute path without spaces")
-	templateFlag(fs, &r.User, "user", "", "etcd user", unitWord(`\w[\w.@-]{0,63}`, "a user name"))
+	asTyped := func(text string) (string, error) { return text, nil } // the renewal checks them together
+	templateFlag(fs, &r.User, "user", "", "etcd user", asTyped)
 	fs.Bool("no-user", false, "omit the user")
-	templateFlag(fs, &r.Dir, "dir", "", "directory of the certificate", path)
-	templateFlag(fs, &r.From, "from", "", "request the certificate from this cluster using the machine's IAM role", unitWord(`\w[\w.:-]*`, "a host"))
+	templateFlag(fs, &r.Dir, "dir", "", "directory of the certificate", asTyped)
+	templateFlag(fs, &r.From, "from", "", "request the certificate from this cluster using the machine's IAM role", asTyped)
 	templateFlag(fs, &r.AuthorityKey, "authority-key", "", "KMS key that signs the cluster's certificates", config.Optional(config.ParseKey))
 	templateFlag(fs, &r.ClusterName, "cluster-name", "", "cluster name", config.Optional(config.ParseClusterName))
-	templateFlag(fs, &r.CA, "trusted-ca-file", "", "with --from: CA certificate of the cluster, instead of --authority-key", path)
-	templateFlag(fs, &r.Restart, "restart", "", "systemd unit to restart after each renewal", unitWord(`\w[\w.@:-]*`, "the name of a unit"))
+	templateFlag(fs, &r.CA, "trusted-ca-file", "", "with --from: CA certificate of the cluster, instead of --authority-key", asTyped)
+	templateFlag(fs, &r.Restart, "restart", "", "systemd unit to restart after each renewal", asTyped)
+	templateFlag(fs, &r.Endpoints, "endpoints", "", "without --from: members that record each certificate, so that the cluster can warn of its expiry", asTyped)
 	_ = cmd.MarkFlagRequired("dir") // the flag exists
 	cmd.MarkFlagsOneRequired("user", "no-user")
 	cmd.MarkFlagsMutuallyExclusive("user", "no-user")
-	cmd.MarkFlagsMutuallyExclusive("from", "no-user")
 	return cmd
-}
-
-// unitWord returns a parser for a word of a unit, in which systemd would interpret spaces and percent signs.
-func unitWord(pattern, what string) func(string) (string, error) {
-	return config.Optional(func(text string) (string, error) {
-		if !regexp.MustCompile("^" + pattern + "$").MatchString(text) {
-			return "", config.Refuse("is not "+what, "use letters, digits, dots and hyphens")
-		}
-		return text, nil
-	})
 }

@@ -2,10 +2,14 @@ package etcdv3
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
+	"fmt"
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -14,10 +18,6 @@ import (
 // read or also write prefixes. It changes only what is missing, because each change of a user or a
 // role invalidates every JWT token (server/auth/store.go ErrAuthOldRevision).
 func (e *Etcd) Grant(ctx context.Context, endpoints []string, user string, prefixes []string, readOnly bool) error {
-	kind := clientv3.PermissionType(clientv3.PermReadWrite)
-	if readOnly {
-		kind = clientv3.PermissionType(clientv3.PermRead)
-	}
 	return e.change(ctx, endpoints, connected, func(ctx context.Context, s *server) error {
 		role, err := s.RoleGet(ctx, user)
 		if errors.Is(err, rpctypes.ErrRoleNotFound) {
@@ -25,12 +25,8 @@ func (e *Etcd) Grant(ctx context.Context, endpoints []string, user string, prefi
 			_, err = s.RoleAdd(ctx, user)
 		}
 		for _, prefix := range prefixes {
-			end := clientv3.GetPrefixRangeEnd(prefix)
-			same := func(p *authpb.Permission) bool {
-				return string(p.GetKey()) == prefix && string(p.GetRangeEnd()) == end && clientv3.PermissionType(p.GetPermType()) == kind
-			}
-			if err == nil && !slices.ContainsFunc(role.Perm, same) {
-				_, err = s.RoleGrantPermission(ctx, user, prefix, end, kind)
+			if err == nil && !permits(role, prefix, readOnly) {
+				_, err = s.RoleGrantPermission(ctx, user, prefix, clientv3.GetPrefixRangeEnd(prefix), permission(readOnly))
 			}
 		}
 		if err != nil {
@@ -48,6 +44,98 @@ func (e *Etcd) Grant(ctx context.Context, endpoints []string, user string, prefi
 	})
 }
 
+func permission(readOnly bool) clientv3.PermissionType {
+	if readOnly {
+		return clientv3.PermissionType(clientv3.PermRead)
+	}
+	return clientv3.PermissionType(clientv3.PermReadWrite)
+}
+
+func permits(role *clientv3.AuthRoleGetResponse, prefix string, readOnly bool) bool {
+	return slices.ContainsFunc(role.Perm, func(p *authpb.Permission) bool {
+		return string(p.GetKey()) == prefix && string(p.GetRangeEnd()) == clientv3.GetPrefixRangeEnd(prefix) &&
+			clientv3.PermissionType(p.GetPermType()) == permission(readOnly)
+	})
+}
+
+// IsGranted reports whether a user exists, and [Etcd.Grant] would add no prefix.
+func (e *Etcd) IsGranted(ctx context.Context, endpoints []string, user string, prefixes []string, readOnly bool) (bool, error) {
+	roles, isGranted, err := e.Roles(ctx, endpoints, user)
+	if err != nil || len(prefixes) == 0 || !slices.Contains(roles, user) {
+		return isGranted && len(prefixes) == 0, err
+	}
+	err = e.read(ctx, endpoints, func(ctx context.Context, s *server) error {
+		role, err := s.RoleGet(ctx, user)
+		isGranted = err == nil && !slices.ContainsFunc(prefixes, func(prefix string) bool { return !permits(role, prefix, readOnly) })
+		return err
+	})
+	return isGranted, err
+}
+
+// SetPassword gives a user the password with a bcrypt hash, on etcd 3.5 or later. It adds the user
+// again, because etcd silently ignores the new password of one that was added without any. Only a
+// change takes a hash (server/etcdserver/v3_server.go), so the user has a random password meanwhile.
+func (e *Etcd) SetPassword(ctx context.Context, endpoints []string, user string, hash []byte) error {
+	roles, _, err := e.Roles(ctx, endpoints, user)
+	if err != nil {
+		return err
+	}
+	err = e.change(ctx, endpoints, connected, func(ctx context.Context, s *server) error {
+		_, err := s.UserDelete(ctx, user)
+		if err == nil || errors.Is(err, rpctypes.ErrUserNotFound) {
+			_, err = s.UserAdd(ctx, user, rand.Text())
+		}
+		for i := 0; i < len(roles) && err == nil; i++ {
+			_, err = s.UserGrantRole(ctx, user, roles[i])
+		}
+		if err == nil {
+			_, err = pb.NewAuthClient(s.ActiveConnection()).UserChangePassword(ctx,
+				&pb.AuthUserChangePasswordRequest{Name: user, HashedPassword: base64.StdEncoding.EncodeToString(hash)})
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w; the user may have lost its roles %q", err, roles)
+	}
+	return nil
+}
+
+// DeleteUser undoes [Etcd.Grant]. The role stays if another user has it. Neither needs to exist.
+func (e *Etcd) DeleteUser(ctx context.Context, endpoints []string, user string) error {
+	users, err := e.userNames(ctx, endpoints)
+	isShared := false
+	for i := 0; i < len(users) && err == nil && !isShared; i++ {
+		var roles []string
+		roles, _, err = e.Roles(ctx, endpoints, users[i])
+		isShared = users[i] != user && slices.Contains(roles, user)
+	}
+	if err != nil {
+		return err
+	}
+	return e.change(ctx, endpoints, connected, func(ctx context.Context, s *server) error {
+		if !isShared { // first, so that a repetition still finds the user
+			if _, err := s.RoleDelete(ctx, user); err != nil && !errors.Is(err, rpctypes.ErrRoleNotFound) {
+				return err
+			}
+		}
+		if _, err := s.UserDelete(ctx, user); !errors.Is(err, rpctypes.ErrUserNotFound) {
+			return err
+		}
+		return nil
+	})
+}
+
+func (e *Etcd) userNames(ctx context.Context, endpoints []string) (names []string, err error) {
+	err = e.read(ctx, endpoints, func(ctx context.Context, s *server) error {
+		list, err := s.UserList(ctx)
+		if err == nil {
+			names = list.Users
+		}
+		return err
+	})
+	return names, err
+}
+
 // Range is the keys from Key up to End, which is empty for one key and "\x00" for all later ones.
 type Range struct{ Key, End []byte }
 
@@ -60,14 +148,8 @@ type User struct {
 
 // Users returns all users. It needs the rights of the user root.
 func (e *Etcd) Users(ctx context.Context, endpoints []string) (users []User, err error) {
-	var names []string
-	if err := e.read(ctx, endpoints, func(ctx context.Context, s *server) error {
-		list, err := s.UserList(ctx)
-		if err == nil {
-			names = list.Users
-		}
-		return err
-	}); err != nil {
+	names, err := e.userNames(ctx, endpoints)
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {

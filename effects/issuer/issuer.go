@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -9,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -20,7 +22,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Life is how long a certificate is valid. It can outlive the permission of the role by that time.
+// Life is how long a certificate is valid by default. It can outlive the permission of the role by that time.
 const Life = 24 * time.Hour
 
 // Issuer is the HTTP handler of a member that gives certificates to applications.
@@ -32,6 +34,15 @@ type Issuer struct {
 	Etcd     Etcd                            // with the rights of the user root
 	Endpoint func() (etcd string, err error) // client URL of the member
 	Log      zerolog.Logger
+	Register Register // nil: certificates are valid for [Life], and are only logged
+}
+
+// Register keeps what the cluster knows of the certificates of its users.
+type Register interface {
+	// Life returns how long the certificates of a user are valid; 0 for the default.
+	Life(ctx context.Context, endpoints []string, user string) (time.Duration, error)
+	// Issued records a certificate, and the IP address that has requested it.
+	Issued(ctx context.Context, endpoints []string, user, client string, c *x509.Certificate) error
 }
 
 // Etcd is the part of etcd that knows who may become which user.
@@ -97,7 +108,7 @@ func (i *Issuer) certificate(ctx context.Context, client string, from io.Reader)
 	if err := json.NewDecoder(from).Decode(&in); err != nil {
 		return nil, refuse(http.StatusBadRequest, "read the request: %w", err)
 	}
-	user, public, err := in.wants()
+	name, public, err := in.wants()
 	if err != nil {
 		return nil, refusal{http.StatusBadRequest, err}
 	}
@@ -109,23 +120,49 @@ func (i *Issuer) certificate(ctx context.Context, client string, from io.Reader)
 	if err != nil {
 		return nil, err
 	}
-	role, err := i.allows(ctx, session, user)
+	endpoint, err := i.Endpoint()
 	if err != nil {
 		return nil, err
+	}
+	etcd := []string{endpoint}
+	role, user, err := i.allows(ctx, etcd, session, name)
+	if err != nil {
+		return nil, err
+	}
+	var life time.Duration
+	if i.Register != nil {
+		if life, err = i.Register.Life(ctx, etcd, user); err != nil {
+			return nil, err
+		}
 	}
 	key, err := authority.Open(ctx, i.KMS, i.Key)
 	if err != nil {
 		return nil, err
 	}
-	signed, err := key.Issue(ctx, ca, public, &authority.Leaf{User: user, Owner: role.name(), Life: Life})
+	signed, err := key.Issue(ctx, ca, public, &authority.Leaf{User: name, Owner: role.name(), Life: cmp.Or(life, Life)})
 	if err != nil {
 		return nil, err
 	}
+	i.record(ctx, etcd, user, client, signed)
 	i.Log.Info().Str("user", user).Str("session", session).Str("client", client).Str("serial", signed.SerialNumber.Text(16)).Time("not_after", signed.NotAfter).Msg("gave a certificate to an application")
 	return authority.PEM(signed), nil
 }
 
-// wants returns the user and the public key of the certificate request. Nothing else of it gets into the certificate.
+// record only logs a failure. A full database refuses the write, and the application may need its
+// certificate to delete keys.
+func (i *Issuer) record(ctx context.Context, etcd []string, user, client string, signed *x509.Certificate) {
+	if i.Register == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, deadline/3)
+	defer cancel()
+	address, _, _ := net.SplitHostPort(client)
+	if err := i.Register.Issued(ctx, etcd, user, address, signed); err != nil {
+		i.Log.Warn().Err(err).Str("user", user).Msg("cannot record a certificate, so status may warn of the one before")
+	}
+}
+
+// wants returns the user, which may be empty, and the public key of the certificate request. Nothing else of it gets into the certificate.
 func (q *request) wants() (user string, public *ecdsa.PublicKey, err error) {
 	csr, err := x509.ParseCertificateRequest(q.CSR)
 	if err != nil {
@@ -137,6 +174,9 @@ func (q *request) wants() (user string, public *ecdsa.PublicKey, err error) {
 	}
 	if err := csr.CheckSignature(); err != nil {
 		return "", nil, fmt.Errorf("the certificate request is not signed with its own key: %w", err)
+	}
+	if csr.Subject.CommonName == "" {
+		return "", public, nil
 	}
 	return csr.Subject.CommonName, public, CheckUser(csr.Subject.CommonName)
 }
@@ -181,40 +221,49 @@ func (i *Issuer) identify(ctx context.Context, in *request, ca *x509.Certificate
 	}
 }
 
-// allows returns the role of a session, and an error unless the role may become a user of etcd.
-func (i *Issuer) allows(ctx context.Context, session, user string) (Role, error) {
-	role, err := sessionRole(session)
-	if err != nil {
-		return "", refuse(http.StatusForbidden, "only IAM roles get certificates: %w", err)
+// allows returns the role of a session and its user, and an error unless the role may have a
+// certificate with that name. Every allowed role may have one without a name: it grants nothing that
+// the user's own would not.
+func (i *Issuer) allows(ctx context.Context, etcd []string, session, name string) (role Role, user string, err error) {
+	if role, err = sessionRole(session); err != nil {
+		return "", "", refuse(http.StatusForbidden, "only IAM roles get certificates: %w", err)
 	}
-	endpoint, err := i.Endpoint()
-	if err != nil {
-		return "", err
-	}
-	etcd := []string{endpoint}
 	keys, err := i.Etcd.Keys(ctx, etcd, role.Key())
 	if err != nil {
-		return "", fmt.Errorf("read which user the role may become: %w", err)
+		return "", "", fmt.Errorf("read which user the role may become: %w", err)
 	}
 	// The prefix also finds roles whose names begin with that of this one.
-	if !slices.ContainsFunc(keys, func(k effects.EtcdKey) bool { return k.Key == role.Key() && k.Value == user }) {
-		return "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance allow %[1]s --user %[2]s", role, user)
+	if n := slices.IndexFunc(keys, func(k effects.EtcdKey) bool { return k.Key == role.Key() }); n >= 0 && CheckUser(keys[n].Value) == nil {
+		user = keys[n].Value
 	}
+	switch {
+	case user == "" && name == "":
+		return "", "", refuse(http.StatusForbidden, "%s is not admitted: an operator can do that with: etcd-appliance admit NAME --prefix PREFIX --no-user --role %[1]s", role)
+	case user == "":
+		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance admit %[2]s --role %[1]s", role, name)
+	case name != "" && name != user:
+		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s, but only %s: use --user %[3]s", role, name, user)
+	}
+	return role, user, i.checkUser(ctx, etcd, user)
+}
+
+// checkUser returns an error unless etcd would accept a user, and not as an administrator.
+func (i *Issuer) checkUser(ctx context.Context, etcd []string, user string) error {
 	roles, exists, err := i.Etcd.Roles(ctx, etcd, user)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("read the roles of the user %s: %w", user, err)
+		return fmt.Errorf("read the roles of the user %s: %w", user, err)
 	case slices.Contains(roles, root): // anyone who may write all keys could have allowed it
-		return "", refuse(http.StatusForbidden, "the user %s has the role root, which no application gets", user)
+		return refuse(http.StatusForbidden, "the user %s has the role root, which no application gets", user)
 	case exists:
-		return role, nil
+		return nil
 	}
 	on, err := i.Etcd.Auth(ctx, etcd)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("read whether authentication is on: %w", err)
+		return fmt.Errorf("read whether authentication is on: %w", err)
 	case on != states.No:
-		return "", refuse(http.StatusForbidden, "etcd has no user %s: an operator can create it with: etcdctl user add %[1]s --no-password", user)
+		return refuse(http.StatusForbidden, "etcd has no user %s: an operator can create it with: etcd-appliance admit %[1]s --prefix PREFIX", user)
 	}
-	return role, nil
+	return nil
 }

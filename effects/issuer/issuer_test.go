@@ -13,6 +13,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -246,14 +247,16 @@ func TestIssuer_RejectsAttack(t *testing.T) {
 		"a key that is slow to check":                   {&request{CSR: newCSR(t, named("app"), large)}, http.StatusBadRequest, "ECDSA P-256"},
 		"a request that fills the memory":               {changed(func(q *request) { q.Token = strings.Repeat("a", maxRequest) }), http.StatusBadRequest, "too large"},
 
-		"root":                                {p.prove("app@pod-1", "root"), http.StatusBadRequest, "for operators"},
-		"no user":                             {p.prove("app@pod-1", ""), http.StatusBadRequest, "is not a name"},
-		"the user of another role":            {p.prove("app@pod-1", "app2"), http.StatusForbidden, "allow " + account + "app --user app2"},
-		"a role that is not allowed":          {p.prove("batch@pod-1", "app"), http.StatusForbidden, "may not become"},
-		"a role with the first letters of it": {p.prove("ap@pod-1", "app"), http.StatusForbidden, "may not become"},
-		"a session that is named as the role": {p.prove("batch@app", "app"), http.StatusForbidden, "may not become"},
-		"a user with the role root":           {p.prove("admin@pod-1", "admin"), http.StatusForbidden, "has the role root"},
-		"a user that does not exist":          {p.prove("lost@pod-1", "lost"), http.StatusForbidden, "etcdctl user add lost"},
+		"root":                {p.prove("app@pod-1", "root"), http.StatusBadRequest, "for operators"},
+		"a name that is none": {p.prove("app@pod-1", "a b"), http.StatusBadRequest, "is not a name"},
+		"no user, and a role that is not allowed": {p.prove("batch@pod-1", ""), http.StatusForbidden, "is not admitted"},
+		"no user, and the role root":              {p.prove("admin@pod-1", ""), http.StatusForbidden, "has the role root"},
+		"the user of another role":                {p.prove("app@pod-1", "app2"), http.StatusForbidden, "may not become the user app2, but only app"},
+		"a role that is not allowed":              {p.prove("batch@pod-1", "app"), http.StatusForbidden, "may not become"},
+		"a role with the first letters of it":     {p.prove("ap@pod-1", "app"), http.StatusForbidden, "may not become"},
+		"a session that is named as the role":     {p.prove("batch@app", "app"), http.StatusForbidden, "may not become"},
+		"a user with the role root":               {p.prove("admin@pod-1", "admin"), http.StatusForbidden, "has the role root"},
+		"a user that does not exist":              {p.prove("lost@pod-1", "lost"), http.StatusForbidden, "admit lost --prefix"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if status, text := p.ask(tt.request); status != tt.status || !strings.Contains(text, tt.want) {
@@ -264,6 +267,32 @@ func TestIssuer_RejectsAttack(t *testing.T) {
 	p.users.off = true // then a user need not exist
 	if status, text := p.ask(p.prove("lost@pod-1", "lost")); status != http.StatusOK {
 		t.Errorf("without authentication: %d %s", status, text)
+	}
+}
+
+// register gives the user app short certificates, and cannot record any.
+type register struct{ issued []string }
+
+func (*register) Life(_ context.Context, _ []string, user string) (time.Duration, error) {
+	return map[string]time.Duration{"app": time.Hour}[user], nil
+}
+
+func (r *register) Issued(_ context.Context, _ []string, user, client string, _ *x509.Certificate) error {
+	r.issued = append(r.issued, user+" "+client)
+	return errors.New("etcdserver: mvcc: database space exceeded")
+}
+
+func TestIssuer_GivesCertificateWithoutNameForTheUserOfTheRole(t *testing.T) {
+	t.Parallel()
+	p, r := newPlace(t), &register{}
+	p.Register = r
+	_, text := p.ask(p.prove("app@pod-1", ""))
+	c := p.certificate(text)
+	if life := time.Until(c.NotAfter).Round(10 * time.Minute); c.Subject.CommonName != "" || life != time.Hour {
+		t.Errorf("got a certificate for %q that is valid for %v, want no name and one hour", c.Subject.CommonName, life)
+	}
+	if got := strings.Join(r.issued, ","); got != "app 192.0.2.1" {
+		t.Errorf("recorded %q, want the user of the role and its address", got)
 	}
 }
 
@@ -397,7 +426,7 @@ func TestClient_GetsCertificateFromMemberOnly(t *testing.T) {
 	if !ca.Equal(p.ca) || certificate.Subject.CommonName != "app" || !private.Public().(*ecdsa.PublicKey).Equal(certificate.PublicKey) {
 		t.Errorf("a certificate for %s from %s", certificate.Subject, ca.Subject)
 	}
-	if _, _, err := client(p.serve(authority.Leaf{Addresses: loopback}, p.ca)).Get(t.Context(), private, "app2"); err == nil || !strings.Contains(err.Error(), "etcd-appliance allow") {
+	if _, _, err := client(p.serve(authority.Leaf{Addresses: loopback}, p.ca)).Get(t.Context(), private, "app2"); err == nil || !strings.Contains(err.Error(), "use --user app") {
 		t.Errorf("another user: %v", err)
 	}
 	peers, err := p.key.CA(t.Context(), "releaseetcd", authority.ForPeers)

@@ -78,10 +78,17 @@ const SecretKey = "loopback-only"
 
 // credentials are those of the instance's role, the access key ID being the
 // instance's own: that is the caller whom Options.Fault sees.
-func (m *IMDS) credentials() string {
-	now := m.c.opt.Now().UTC()
+// RoleTag stands in for an instance profile: an instance with this tag has the role that it names,
+// instead of [Role].
+const RoleTag = "awsfake:role"
+
+func (m *IMDS) credentials(i *Instance) string {
+	now, caller := m.c.opt.Now().UTC(), m.id
+	if role, hasOwn := i.Tag(RoleTag); hasOwn {
+		caller = role + "@" + m.id
+	}
 	body, _ := json.Marshal(map[string]string{
-		"Code": "Success", "Type": "AWS-HMAC", "AccessKeyId": m.id, "SecretAccessKey": SecretKey, "Token": "none",
+		"Code": "Success", "Type": "AWS-HMAC", "AccessKeyId": caller, "SecretAccessKey": SecretKey, "Token": "none",
 		"LastUpdated": now.Format(time.RFC3339), "Expiration": now.Add(6 * time.Hour).Format(time.RFC3339),
 	})
 	return string(body)
@@ -141,7 +148,7 @@ func (m *IMDS) Get(path string) (string, bool) {
 	case "meta-data/iam/security-credentials":
 		return Role, true
 	case "meta-data/iam/security-credentials/" + Role:
-		return m.credentials(), true
+		return m.credentials(&i), true
 	case "meta-data/tags/instance":
 		var keys []string
 		for _, t := range i.Tags {

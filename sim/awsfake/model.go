@@ -51,7 +51,7 @@ var Clients = []reflect.Type{
 	reflect.TypeFor[*EC2Client](), reflect.TypeFor[*AutoScalingClient](), reflect.TypeFor[*Route53Client](), reflect.TypeFor[*S3Client](),
 	reflect.TypeFor[KMS](), reflect.TypeFor[CloudWatchLogs](), reflect.TypeFor[CloudWatch](), reflect.TypeFor[CloudFormation](),
 	reflect.TypeFor[cloudFormationClient](), reflect.TypeFor[ec2Client](), reflect.TypeFor[autoScalingClient](),
-	reflect.TypeFor[iamClient](), reflect.TypeFor[ssmClient](), reflect.TypeFor[kmsClient](),
+	reflect.TypeFor[iamClient](), reflect.TypeFor[ssmClient](), reflect.TypeFor[kmsClient](), reflect.TypeFor[cloudWatchClient](),
 }
 
 // InputOf returns the input of an operation. The method of an interface has no receiver.

@@ -2,6 +2,7 @@ package localcloud
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/cloudwatch"
 	"github.com/aws/smithy-go/encoding/cbor"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
@@ -74,6 +76,57 @@ type alarm struct {
 	Dimensions                []dimension
 	Period, EvaluationPeriods int
 	Threshold                 float64
+
+	set           setState
+	notifications []string // the reasons with which SetAlarmState has made it fire
+}
+
+// setState is the last request of SetAlarmState. It lasts until the next evaluation that disagrees
+// (https://docs.aws.amazon.com/AmazonCloudWatch/latest/APIReference/API_SetAlarmState.html).
+type setState struct {
+	StateValue, StateReason string
+	at                      time.Time
+}
+
+// state returns the state of an alarm now, and its reason.
+func (m *monitoring) state(a *alarm) (value, reason string) {
+	now, value := time.Now(), "OK"
+	if m.fires(a, now) {
+		value = "ALARM"
+	}
+	if a.set.StateValue != value && now.Truncate(time.Minute).After(a.set.at) {
+		a.set = setState{}
+	}
+	return cmp.Or(a.set.StateValue, value), cmp.Or(a.set.StateReason, "Threshold Crossed")
+}
+
+// setAlarmState notifies only if the state changes.
+func (m *monitoring) setAlarmState(name string, to setState) error {
+	i := slices.IndexFunc(m.alarms, func(a alarm) bool { return a.AlarmName == name })
+	if i < 0 {
+		return awsfake.Error("ResourceNotFound", "Unknown")
+	}
+	a := &m.alarms[i]
+	if before, _ := m.state(a); before == to.StateValue {
+		return nil
+	}
+	a.set, a.set.at = to, time.Now()
+	if to.StateValue == "ALARM" {
+		a.notifications = append(a.notifications, to.StateReason)
+	}
+	return nil
+}
+
+// Notifications returns the reasons with which callers have made an alarm fire.
+func (s *Server) Notifications(region, name string) (reasons []string) {
+	s.Do(func(*awsfake.Cloud) {
+		for _, a := range cmp.Or(s.monitoring[region], &monitoring{}).alarms {
+			if a.AlarmName == name {
+				reasons = slices.Clone(a.notifications)
+			}
+		}
+	})
+	return reasons
 }
 
 // newMetricDelay is how long the statistics of a new metric may take to appear
@@ -137,13 +190,18 @@ func (s *Server) Firing(region, prefix string, at time.Time) (names []string) {
 	return names
 }
 
+type alarmOperations interface {
+	awsfake.CloudWatch
+	SetAlarmState(context.Context, *cloudwatch.SetAlarmStateInput, ...func(*cloudwatch.Options)) (*cloudwatch.SetAlarmStateOutput, error)
+}
+
 // alarms serves CloudWatch in CBOR, the protocol of the Go SDK.
 func (s *Server) alarms(caller, region string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		call := awsfake.Call{Caller: caller, Region: region, Service: "cloudwatch", Action: path.Base(r.URL.Path)}
 		out, status := cbor.Map{}, http.StatusOK
 		body, err := readCBOR(r.Body)
-		if err = cmp.Or(err, refuse(reflect.TypeFor[awsfake.CloudWatch](), "cloudwatch", call.Action, body)); err == nil {
+		if err = cmp.Or(err, refuse(reflect.TypeFor[alarmOperations](), "cloudwatch", call.Action, body)); err == nil {
 			err = s.inRegion(call, func(m *monitoring) error { return m.serveAlarms(call.Action, body, out) })
 		}
 		if err != nil {
@@ -174,6 +232,7 @@ func readCBOR(r io.Reader) ([]byte, error) {
 func (m *monitoring) serveAlarms(action string, body []byte, out cbor.Map) error {
 	var in struct {
 		alarm
+		setState
 		AlarmNames []string
 	}
 	switch err := json.Unmarshal(body, &in); {
@@ -182,6 +241,8 @@ func (m *monitoring) serveAlarms(action string, body []byte, out cbor.Map) error
 	case action == "PutMetricAlarm" && in.isSupported():
 		m.alarms = append(slices.DeleteFunc(m.alarms, func(a alarm) bool { return a.AlarmName == in.AlarmName }), in.alarm)
 		return nil
+	case action == "SetAlarmState":
+		return m.setAlarmState(in.AlarmName, in.setState)
 	case action != "DescribeAlarms":
 		return awsfake.Error("ValidationError", "The local cloud does not support this "+action+".")
 	}
@@ -196,12 +257,13 @@ func (m *monitoring) serveAlarms(action string, body []byte, out cbor.Map) error
 }
 
 func (m *monitoring) describe(a *alarm) cbor.Map {
-	state, actions := cbor.String("OK"), cbor.List{}
-	if m.fires(a, time.Now()) {
-		state = "ALARM"
-	}
+	state, reason := m.state(a)
+	actions := cbor.List{}
 	for _, action := range a.AlarmActions {
 		actions = append(actions, cbor.String(action))
 	}
-	return cbor.Map{"AlarmName": cbor.String(a.AlarmName), "StateValue": state, "ActionsEnabled": cbor.Bool(true), "AlarmActions": actions}
+	return cbor.Map{
+		"AlarmName": cbor.String(a.AlarmName), "StateValue": cbor.String(state), "StateReason": cbor.String(reason),
+		"ActionsEnabled": cbor.Bool(true), "AlarmActions": actions,
+	}
 }

@@ -125,10 +125,11 @@ func form(ctx context.Context, t *testing.T) *life {
 	l.must(r.Launch(ctx, l.size))
 	l.cluster = l.settled().ClusterIDs()[0]
 	steps := stepsFor(t, "identity.md", 2)
-	if out := l.run(steps[0]); !strings.Contains(out, "no prefix is enforced") {
+	enableAuth, admit := steps[0], steps[1]
+	if out := l.run(admit); !strings.Contains(out, "no prefix is enforced") {
 		t.Errorf("admit does not say that authentication is disabled:\n%s", out)
 	}
-	l.run(steps[1] + steps[0]) // it is safe to repeat
+	l.run(enableAuth + admit) // it is safe to repeat
 	l.users = startUsers(l.neighbour)
 	return l
 }

@@ -32,12 +32,12 @@ func certificateByRole(ctx context.Context, t *testing.T, r *rig.Rig, member *cl
 	}
 	const role = "arn:aws:iam::" + awsfake.AccountID + ":role/web"
 	cert := []string{"cert", "--user=app", "--from=" + member.Address}
-	if out, err := command("web@pod-1", cert...); err == nil || !strings.Contains(out, "etcd-appliance allow "+role+" --user app") {
+	if out, err := command("web@pod-1", cert...); err == nil || !strings.Contains(out, "etcd-appliance admit app --role "+role) {
 		t.Errorf("a role that is not allowed: %v\n%s", err, out)
 	}
 	allow := []string{"--cluster-name=" + r.Options().Group, "--endpoints=" + member.Etcd.URL}
 	if out, err := command("operator", append([]string{"admit", "app", "--prefix=/app/", "--role=" + role}, allow...)...); err != nil ||
-		!strings.Contains(out, "template renewal --user app") {
+		!strings.Contains(out, "cert --user app --from ") {
 		t.Fatalf("admit: %v\n%s", err, out)
 	}
 	if out, err := command("web@pod-1", cert...); err != nil {

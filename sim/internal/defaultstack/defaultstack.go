@@ -50,5 +50,6 @@ func Alarms() []Alarm {
 		{"archive-stale", "ArchiveAge", "Minimum", greater, 120, 5, "breaching", true},
 		{"standing-report", "Problems", "Maximum", greater, 0, 10, "notBreaching", false},
 		{"restored", "Restored", "Maximum", greater, 0, 1, "notBreaching", false},
+		{"certificate-expires", "Expiring", "Maximum", greater, 0, 1, "notBreaching", false},
 	}
 }

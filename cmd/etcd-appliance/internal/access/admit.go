@@ -1,12 +1,10 @@
 package access
 
 import (
-	"cmp"
 	"context"
-	"errors"
+	"crypto/x509"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -28,7 +25,10 @@ type Application struct {
 	Role     issuer.Role // empty: it gets a certificate
 	// PublicKey is the DER key to certify, if the private key is on another machine. See
 	// [Application.AdmitThrough].
-	PublicKey []byte
+	PublicKey    []byte
+	GetsPassword bool
+	// PasswordHash replaces the password of the user. See [Application.NewPassword].
+	PasswordHash []byte
 }
 
 const unenforced = "Authentication is disabled, so no prefix is enforced: any certificate grants access to all keys.\n" +
@@ -79,43 +79,37 @@ func (a *Application) Check() error {
 		}
 	}
 	if a.Role != "" {
-		return nil
+		return a.checkLife()
 	}
 	return a.Certificate.Check()
 }
 
 // Admit creates what is missing, and prints the client's settings. Remarks begin with #, so that a
 // shell can read the output.
-func (a *Application) Admit(ctx context.Context, c *config.Config, etcd *etcdv3.Etcd, endpoints []string, out io.Writer) error {
-	roles, _, err := etcd.Roles(ctx, endpoints, a.User)
+func (a *Application) Admit(ctx context.Context, etcd *cluster.Connection, out io.Writer) error {
+	if err := a.checkUser(ctx, etcd); err != nil {
+		return err
+	}
+	isEnforced, err := a.grant(ctx, etcd)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("read the user %s: %w", a.User, err), cluster.AccessHint(ctx, err, "check etcd-appliance status", endpoints...))
-	}
-	if slices.Contains(roles, "root") {
-		return cli.WithHint(fmt.Errorf("the user %s has the root role, which cannot be granted to applications", a.User), "choose another name")
-	}
-	enforced, err := etcd.Auth(ctx, endpoints)
-	if err == nil {
-		err = etcd.Grant(ctx, endpoints, a.User, a.Prefixes, a.ReadOnly)
-	}
-	if err != nil {
-		return cli.WithHint(fmt.Errorf("grant the prefixes: %w", err), "run the command again")
-	}
-	if a.Enforce && enforced != states.Yes {
-		if err := etcd.EnableAuth(ctx, endpoints); err != nil {
-			return cli.WithHint(fmt.Errorf("enable authentication: %w", err), "run the command again")
-		}
-		enforced = states.Yes
+		return cli.WithHint(err, "run the command again")
 	}
 	remark(out, a.Grant())
-	if enforced == states.Yes {
-		remark(out, "Authentication is enabled, so other keys are refused.")
-	} else {
+	switch {
+	case !isEnforced:
 		remark(out, unenforced)
+	case a.NoUser && !a.GetsPassword:
+		remark(out, "Authentication is enabled, so the application must log in with a password. If the user has none, add --password.")
+	default:
+		remark(out, "Authentication is enabled, so other keys are refused.")
+	}
+	c := etcd.Config
+	a.signed = func(certificate *x509.Certificate) {
+		RemarkOnRecord(out, recordsOf(etcd).Add(ctx, a.Record(certificate)))
 	}
 	switch {
 	case a.Role != "":
-		return a.admitRole(ctx, c, &Roles{Etcd: etcd, Endpoints: endpoints, Out: io.Discard}, out)
+		return a.admitRole(ctx, etcd, out)
 	case !c.HasAuthority():
 		remark(out, "This cluster has no CA key. Give the application a certificate of your own CA with the common name "+a.User+", or a password.")
 		return nil
@@ -125,54 +119,70 @@ func (a *Application) Admit(ctx context.Context, c *config.Config, etcd *etcdv3.
 	return a.certify(ctx, c, out)
 }
 
+// checkUser returns why nothing may be changed.
+func (a *Application) checkUser(ctx context.Context, etcd *cluster.Connection) error {
+	switch roles, exists, err := etcd.Roles(ctx, etcd.Endpoints, a.User); {
+	case err != nil:
+		return cli.WithHint(fmt.Errorf("read the user %s: %w", a.User, err), cluster.AccessHint(ctx, err, "check etcd-appliance status", etcd.Endpoints...))
+	case slices.Contains(roles, "root"):
+		return cli.WithHint(fmt.Errorf("the user %s has the root role, which cannot be granted to applications", a.User), "choose another name")
+	case !exists && len(a.Prefixes) == 0:
+		return cli.UsageError(cli.WithHint(fmt.Errorf("the user %s is new, and needs a prefix", a.User), "add --prefix /"+a.User+"/"))
+	}
+	if a.PasswordHash != nil {
+		if err := checkTakesHash(ctx, etcd); err != nil {
+			return err
+		}
+	}
+	if a.Role == "" {
+		return nil
+	}
+	return a.checkRoleIsFree(ctx, etcd)
+}
+
+// grant changes etcd's users and roles, and reports whether authentication is then enabled.
+func (a *Application) grant(ctx context.Context, etcd *cluster.Connection) (isEnforced bool, err error) {
+	enforced, err := etcd.Auth(ctx, etcd.Endpoints)
+	if err == nil && len(a.Prefixes) > 0 {
+		err = etcd.Grant(ctx, etcd.Endpoints, a.User, a.Prefixes, a.ReadOnly)
+	}
+	if err != nil {
+		return false, fmt.Errorf("grant the prefixes: %w", err)
+	}
+	if a.PasswordHash != nil {
+		if err := etcd.SetPassword(ctx, etcd.Endpoints, a.User, a.PasswordHash); err != nil {
+			return false, fmt.Errorf("set the password: %w", err)
+		}
+	}
+	if a.Enforce && enforced != states.Yes {
+		if err := etcd.EnableAuth(ctx, etcd.Endpoints); err != nil {
+			return false, fmt.Errorf("enable authentication: %w", err)
+		}
+	}
+	return a.Enforce || enforced == states.Yes, nil
+}
+
 // Grant says what the application gets.
 func (a *Application) Grant() string {
+	if len(a.Prefixes) == 0 {
+		return fmt.Sprintf("The user %s keeps its permissions.", a.User)
+	}
 	return fmt.Sprintf("The user %s may %s the keys that begin with %q.", a.User, map[bool]string{true: "read", false: "read and write"}[a.ReadOnly], a.Prefixes)
 }
 
-// CheckRole returns an error if a stack with these settings cannot admit the application's IAM role.
-func (a *Application) CheckRole(c *config.Config) error {
-	if a.Role != "" && (!c.HasAuthority() || c.TLS.CertificatePort == 0) {
-		return cli.WithHint(errors.New("this cluster issues no certificates to IAM roles: nothing was changed"),
-			"run etcd-appliance update --set RoleCertificates=on, or omit --role")
-	}
-	return nil
-}
-
-// certify writes the certificate, and prints how to use and renew it.
+// certify writes the certificate, and prints how to use it.
 func (a *Application) certify(ctx context.Context, c *config.Config, out io.Writer) error {
 	a.isCareful = true
-	if err := a.Create(ctx, c, out); err != nil {
+	if _, err := a.Create(ctx, c, out); err != nil {
 		return err
 	}
-	dir, _ := filepath.Abs(a.Dir) // Create has returned its error
-	remark(out, "To renew the certificate on this machine:\n"+a.renewal(fmt.Sprintf("--dir %s --authority-key %s --cluster-name %s",
-		cli.Quote(dir), cli.Quote(c.TLS.SigningKey()), cli.Quote(cmp.Or(c.ClusterName, c.Group, "CLUSTER")))))
+	remark(out, "Copy the three files to the application's machine. Nothing renews this certificate.\n"+
+		"To let the application get and renew its own, run this command again with --role and the ARN of its IAM role.")
 	return nil
-}
-
-func (a *Application) admitRole(ctx context.Context, c *config.Config, roles *Roles, out io.Writer) error {
-	if err := roles.Set(ctx, a.Role, a.User); err != nil {
-		return err
-	}
-	flags := fmt.Sprintf("--dir /etc/%s --from %s --authority-key %s", a.User, clusterAddress(ctx, c), cli.Quote(c.TLS.SigningKey()))
-	remark(out, fmt.Sprintf("%s gets certificates for that user. On the application's machine, this prints its settings:\n"+
-		"  etcd-appliance cert --user %s %s\nA certificate is valid for 24 hours. To renew it:\n%s", a.Role, a.User, flags, a.renewal(flags)))
-	return nil
-}
-
-func (a *Application) renewal(flags string) string {
-	return fmt.Sprintf("  etcd-appliance template renewal --user %s %s -o /etc/systemd/system/\n  systemctl enable --now %s.timer", a.User, flags, RenewalUnit(a.User))
-}
-
-// RenewalUnit returns the name of the service and the timer that renew the certificate of a user.
-// systemd would take an @ for the start of an instance name.
-func RenewalUnit(user string) string {
-	return "etcd-certificate-" + strings.ReplaceAll(cmp.Or(user, "client"), "@", "-at-")
 }
 
 func remark(out io.Writer, text string) {
 	for line := range strings.Lines(strings.TrimSuffix(text, "\n") + "\n") {
-		fmt.Fprint(out, "# ", line)
+		fmt.Fprintln(out, strings.TrimRight("# "+line, " \n"))
 	}
 }

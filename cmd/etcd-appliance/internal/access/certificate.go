@@ -12,30 +12,50 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+	"github.com/aws/smithy-go"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
+	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
+
+// The ports that a command line need not name.
+const usualPort, usualClientPort = 2382, 2379
+
+const identityPage = docs.Pages + "identity.md"
+
+// signedLife is how long a certificate that an operator signs is valid by default.
+const signedLife = 90 * 24 * time.Hour
 
 // Certificate is the files of a client.
 type Certificate struct {
-	User, Dir string // no user: the client has a password, or authentication is disabled
-	Days      int
-	From      string // address of the cluster that signs; empty: this program signs
+	User, Dir string
+	Owner     string // of the files, as USER or USER:GROUP; empty: it stays
+	// NoUser omits the user from the certificate. The client has a password, or authentication is disabled.
+	NoUser bool
+	Life   time.Duration // zero: the default
+	From   string        // address of the cluster that signs; empty: this program signs
 
 	isCareful bool   // it replaces the CA of a directory only to renew a certificate
 	formerCA  string // the copy of another CA's file that Write has replaced
 
 	signElsewhere func(crypto.PublicKey) (certificate, ca *x509.Certificate, err error)
+	signed        func(*x509.Certificate) // is called when this program has signed; may be nil
 }
 
 // Check returns a usage error unless the files can be written.
@@ -43,10 +63,27 @@ func (f *Certificate) Check() error {
 	switch {
 	case f.User != "" && !authority.UserName.MatchString(f.User):
 		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --user: %q is not a valid file name", f.User), "use up to 64 letters, digits, dots, hyphens, underscores and @"))
-	case f.Days < 1 || f.Days > 3650:
-		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --days: %d is out of range", f.Days), "use a number from 1 to 3650"))
 	case datadir.HasCertificates(f.Dir):
 		return cli.UsageError(cli.WithHint(fmt.Errorf("the files in %s belong to the daemon, which would lose its certificates", f.Dir), "change to another directory, or set --dir"))
+	}
+	if _, _, err := lookUpOwner(f.Owner); err != nil {
+		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --owner: %w", err), "name the user that the application runs as, and install it first"))
+	}
+	return f.checkLife()
+}
+
+// SetDays applies the flag --days.
+func (f *Certificate) SetDays(days int) error {
+	if days < 1 || days > int(issued.LongestLife.Hours()/24) {
+		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --days: %d is out of range", days), "use a number from 1 to 3650"))
+	}
+	f.Life = time.Duration(days) * 24 * time.Hour
+	return nil
+}
+
+func (f *Certificate) checkLife() error {
+	if f.Life != 0 && (f.Life < issued.ShortestLife || f.Life > issued.LongestLife) {
+		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --valid-for: %s is out of range", f.Life), "use a duration from one minute to ten years, such as 24h"))
 	}
 	return nil
 }
@@ -56,16 +93,36 @@ func replace(file string, text []byte) error {
 	return datadir.WholeFile{Path: file, Inherits: true}.WriteBytes(text)
 }
 
+func (f *Certificate) commonName() string {
+	if f.NoUser {
+		return ""
+	}
+	return f.User
+}
+
+// userFlag returns the flag with which cert writes these files.
+func (f *Certificate) userFlag() string {
+	if f.commonName() == "" {
+		return "--no-user"
+	}
+	return "--user " + f.User
+}
+
 // name is the name of the files without their endings.
-func (f *Certificate) name() string { return cmp.Or(f.User, "client") }
+func (f *Certificate) name() string { return cmp.Or(f.commonName(), issued.Nameless) }
+
+func (f *Certificate) files() tlsfiles.Files {
+	stem := filepath.Join(f.Dir, f.name())
+	return tlsfiles.Files{Cert: stem + ".pem", Key: stem + ".key", CA: filepath.Join(f.Dir, "ca.pem")}
+}
 
 // Write puts a new certificate into the files.
 func (f *Certificate) Write(ctx context.Context, c *config.Config) (*x509.Certificate, error) {
-	file := func(name string) string { return filepath.Join(f.Dir, name) }
+	files := f.files()
 	if err := os.MkdirAll(f.Dir, 0o755); err != nil { //nolint:gosec // the files are private, and may get another owner
 		return nil, err
 	}
-	private, err := authority.PrivateKey(file(f.name() + ".key"))
+	private, err := authority.PrivateKey(files.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -84,15 +141,29 @@ func (f *Certificate) Write(ctx context.Context, c *config.Config) (*x509.Certif
 	if err := f.keepOtherCA(ca); err != nil {
 		return nil, err
 	}
-	return certificate, errors.Join(replace(file("ca.pem"), authority.PEM(ca)), replace(file(f.name()+".pem"), authority.PEM(certificate)))
+	return certificate, errors.Join(replace(files.CA, authority.PEM(ca)), replace(files.Cert, authority.PEM(certificate)), f.giveToOwner())
+}
+
+func (f *Certificate) giveToOwner() error {
+	uid, gid, err := lookUpOwner(f.Owner)
+	if f.Owner == "" || err != nil {
+		return err
+	}
+	files := f.files()
+	return errors.Join(os.Lchown(files.CA, uid, gid), os.Lchown(files.Cert, uid, gid), os.Lchown(files.Key, uid, gid))
 }
 
 // Create creates a certificate, and prints how to use it.
-func (f *Certificate) Create(ctx context.Context, c *config.Config, out io.Writer) error {
+func (f *Certificate) Create(ctx context.Context, c *config.Config, out io.Writer) (*x509.Certificate, error) {
 	certificate, err := f.Write(ctx, c)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	return certificate, f.printSettings(ctx, c, out, fmt.Sprintf("%s.pem is valid until %s UTC.", f.name(), ui.UTC(certificate.NotAfter)))
+}
+
+// printSettings prints a remark, and then how a client uses the files.
+func (f *Certificate) printSettings(ctx context.Context, c *config.Config, out io.Writer, first string) error {
 	dir, err := filepath.Abs(f.Dir)
 	if err != nil {
 		return err
@@ -104,7 +175,7 @@ func (f *Certificate) Create(ctx context.Context, c *config.Config, out io.Write
 	if f.From == "" {
 		address = clusterAddress(ctx, c)
 	}
-	fmt.Fprintf(out, `# %[1]s.pem is valid until %[2]s UTC. To renew it, see etcd-appliance template renewal.
+	fmt.Fprintf(out, `# %[2]s
 # etcdctl:
 export ETCDCTL_ENDPOINTS=https://%[3]s:%[4]d
 export ETCDCTL_CACERT=%[5]s/ca.pem ETCDCTL_CERT=%[5]s/%[1]s.pem ETCDCTL_KEY=%[5]s/%[1]s.key
@@ -114,8 +185,8 @@ export ETCDCTL_CACERT=%[5]s/ca.pem ETCDCTL_CERT=%[5]s/%[1]s.pem ETCDCTL_KEY=%[5]
 #   --etcd-certfile=%[5]s/%[1]s.pem --etcd-keyfile=%[5]s/%[1]s.key
 
 # Your own programs need keepalive, or they hang for 15 minutes when an instance dies.
-# Examples for Go, Python and Node: docs/clients.md
-`, f.name(), ui.UTC(certificate.NotAfter), address, c.ClientPort, cli.Quote(dir))
+# Examples for Go, Python and Node: %[6]sclients.md
+`, f.name(), first, address, c.ClientPort, cli.Quote(dir), docs.Pages)
 	return nil
 }
 
@@ -137,23 +208,55 @@ func (f *Certificate) sign(ctx context.Context, c *config.Config, public crypto.
 		return nil, nil, err
 	}
 	if ca, err = cluster.ClientsCA(ctx, c, key); err != nil {
-		return nil, nil, err
+		return nil, nil, f.explainDenial(ctx, c, err)
 	}
-	leaf := &authority.Leaf{User: f.User, Life: time.Duration(f.Days) * 24 * time.Hour}
-	if f.User == "" {
+	leaf := &authority.Leaf{User: f.commonName(), Life: cmp.Or(f.Life, signedLife)}
+	if leaf.User == "" {
 		leaf.Owner = "a client without a user" // some programs reject an empty subject
 	}
 	if certificate, err = key.Issue(ctx, ca, public, leaf); err != nil {
-		return nil, nil, connect.ExplainKey(err)
+		return nil, nil, f.explainDenial(ctx, c, connect.ExplainKey(err))
+	}
+	if f.signed != nil {
+		f.signed(certificate)
 	}
 	return certificate, ca, nil
+}
+
+// explainDenial says how a machine that may not sign gets certificates. Timers of earlier releases
+// try to, but a stack's key policy names only its instances and one operator.
+func (f *Certificate) explainDenial(ctx context.Context, c *config.Config, err error) error {
+	operation, isAWS := errors.AsType[*smithy.OperationError](err)
+	answer, isAnswer := errors.AsType[smithy.APIError](err)
+	if !isAWS || !isAnswer || operation.Operation() != "Sign" || answer.ErrorCode() != "AccessDeniedException" {
+		return err
+	}
+	admit := "admit " + f.User
+	if f.commonName() == "" {
+		admit = "admit " + cmp.Or(f.User, "NAME") + " --prefix PREFIX --no-user"
+	}
+	return cli.WithHint(err, fmt.Sprintf("only the cluster's instances and its operator may sign. To let this machine renew with its own IAM role, have the operator run\n"+
+		"  etcd-appliance %s --role %s --stack %s\nand then run the step that it prints on this machine, with --dir %s. That replaces the timer",
+		admit, ownRole(ctx), cli.Quote(cmp.Or(c.ClusterName, "CLUSTER")), cli.Quote(f.Dir)))
+}
+
+// ownRole returns the IAM role of this program, or a placeholder.
+func ownRole(ctx context.Context) issuer.Role {
+	if settings, err := awsclient.Settings(ctx); err == nil {
+		if me, err := sts.NewFromConfig(settings).GetCallerIdentity(ctx, nil); err == nil {
+			if role, err := issuer.ParseRole(aws.ToString(me.Arn)); err == nil {
+				return role
+			}
+		}
+	}
+	return "ARN"
 }
 
 // issuer returns host and port of --from.
 func (f *Certificate) issuer() (host, port string) {
 	host, port, err := net.SplitHostPort(f.From)
 	if err != nil {
-		return f.From, "2382"
+		return f.From, strconv.Itoa(usualPort)
 	}
 	return host, port
 }
@@ -185,9 +288,20 @@ func (f *Certificate) fetch(ctx context.Context, c *config.Config, private crypt
 		return nil, nil, err
 	}
 	client.Credentials = settings.Credentials
-	certificate, ca, err = client.Get(ctx, private, f.User)
-	if _, unreachable := errors.AsType[*net.OpError](err); unreachable {
-		err = cli.WithHint(err, "the members must run with --certificate-port, and that port must be reachable from this machine: docs/identity.md#certificates-for-iam-roles")
+	certificate, ca, err = client.Get(ctx, private, f.commonName())
+	return certificate, ca, explainRequest(err, client.Port)
+}
+
+func explainRequest(err error, port string) error {
+	_, isUnknown := errors.AsType[*net.DNSError](err)
+	_, isUnreachable := errors.AsType[*net.OpError](err)
+	switch {
+	case isUnknown:
+		return cli.WithHint(err, "check the name; a private hosted zone resolves only in the VPCs that are associated with it")
+	case isUnreachable:
+		return cli.WithHint(err, "the cluster must have RoleCertificates=on (--certificate-port), and admit this machine to port "+port+": "+identityPage+"#certificates-for-iam-roles")
+	case errors.Is(err, issuer.ErrRefused) && strings.Contains(err.Error(), `"" is not a name`):
+		return cli.WithHint(err, "the cluster's release issues no certificates without a user: have the operator update it")
 	}
-	return certificate, ca, err
+	return err
 }

@@ -30,6 +30,7 @@ type Grants struct {
 	Stranded [][]byte
 	HasMore  bool
 	Unmapped []string // IAM roles whose user does not exist, as "ROLE (USER)"
+	Nameless []string // users whose newest certificate does not name them
 }
 
 // mostStranded bounds the plan, and the requests for it.
@@ -57,6 +58,9 @@ func (a *Application) Query(connect func(context.Context) (*cluster.Connection, 
 		if err := g.findStranded(func(from string) (string, error) { return etcd.FirstKey(ctx, etcd.Endpoints, from) }); err != nil {
 			return g, err
 		}
+		if g.Nameless, err = a.nameless(ctx, etcd); err != nil {
+			return g, err
+		}
 		roles, err := (&Roles{Etcd: etcd, Endpoints: etcd.Endpoints}).Read(ctx)
 		for _, role := range roles {
 			if !slices.ContainsFunc(g.Users, func(u etcdv3.User) bool { return u.Name == role.Value }) {
@@ -65,6 +69,19 @@ func (a *Application) Query(connect func(context.Context) (*cluster.Connection, 
 		}
 		return g, err
 	}}
+}
+
+func (a *Application) nameless(ctx context.Context, etcd *cluster.Connection) (users []string, err error) {
+	list, err := recordsOf(etcd).List(ctx)
+	for i := range list {
+		if list[i].NoUser && list[i].User != a.User {
+			users = append(users, list[i].User)
+		}
+	}
+	if a.NoUser && !a.GetsPassword {
+		users = append(users, a.User)
+	}
+	return users, err
 }
 
 // obstacleOf returns why authentication would lock out the daemons, which log in with their certificates.
@@ -165,6 +182,9 @@ func (g *Grants) Show(t *ui.Terminal) {
 	}
 	for _, role := range g.Unmapped {
 		t.Show("Locks out", "%s, whose user does not exist", cli.Escaped(role))
+	}
+	for _, user := range g.Nameless {
+		t.Show("Locks out", "%s, unless it logs in with a password: its certificate has no user", cli.Escaped(user))
 	}
 	t.Show("Locks out", "any client whose certificate or password is not for one of these users or root")
 }

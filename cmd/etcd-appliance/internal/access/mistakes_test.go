@@ -19,7 +19,7 @@ import (
 
 func TestCheck_RefusesPatternsAndLists(t *testing.T) {
 	for prefix, want := range map[string]string{"/app/*": "use --prefix /app/", "/app/,/other/": "repeat --prefix", "/a,b/": ""} {
-		a := Application{Certificate: Certificate{User: "app", Dir: t.TempDir(), Days: 1}, Prefixes: []string{prefix}}
+		a := Application{Certificate: Certificate{User: "app", Dir: t.TempDir()}, Prefixes: []string{prefix}}
 		if err := a.Check(); (err == nil) != (want == "") || !strings.Contains(cli.HintOf(err), want) {
 			t.Errorf("%s: got %v (%s), want %q", prefix, err, cli.HintOf(err), want)
 		}
@@ -41,7 +41,8 @@ func TestAdmit_LosesNoOtherCA(t *testing.T) {
 	admit := func(user string, ca *x509.Certificate, out io.Writer) error {
 		f := Certificate{User: user, Dir: dir, isCareful: true}
 		f.signElsewhere = func(crypto.PublicKey) (_, _ *x509.Certificate, _ error) { return ca, ca, nil }
-		return f.Create(t.Context(), &config.Config{}, out)
+		_, err := f.Create(t.Context(), &config.Config{}, out)
+		return err
 	}
 	has := func(path string, want *x509.Certificate) {
 		t.Helper()

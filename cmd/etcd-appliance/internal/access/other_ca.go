@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
@@ -17,7 +16,7 @@ import (
 // keepOtherCA saves a ca.pem that has another key than the CA. After a key rotation it is to be
 // replaced, but it can also be another cluster's, on which other files in the directory depend.
 func (f *Certificate) keepOtherCA(ca *x509.Certificate) error {
-	path := filepath.Join(f.Dir, "ca.pem")
+	path := f.files().CA
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
 		return nil
@@ -27,7 +26,7 @@ func (f *Certificate) keepOtherCA(ca *x509.Certificate) error {
 	if old, err := authority.Read(path); err == nil && bytes.Equal(old.RawSubjectPublicKeyInfo, ca.RawSubjectPublicKeyInfo) {
 		return nil
 	}
-	if _, err := os.Stat(filepath.Join(f.Dir, f.name()+".pem")); err != nil && f.isCareful {
+	if _, err := os.Stat(f.files().Cert); err != nil && f.isCareful {
 		return cli.WithHint(fmt.Errorf("%s is the certificate of another CA, so no certificate was written", path), "choose another directory with --dir")
 	}
 	f.formerCA = fmt.Sprintf("%s.%.4x", path, sha256.Sum256(text))

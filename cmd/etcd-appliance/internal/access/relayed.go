@@ -18,8 +18,12 @@ import (
 // AdmitThrough is [Application.Admit] without a route to the cluster. relay runs the same command
 // on an instance, with more flags. The private key never leaves this machine.
 func (a *Application) AdmitThrough(ctx context.Context, c *config.Config, out io.Writer, relay func(out io.Writer, flags ...string) error) error {
+	var flags []string
+	if a.PasswordHash != nil {
+		flags = []string{"--password-hash=" + base64.StdEncoding.EncodeToString(a.PasswordHash)}
+	}
 	if a.Role != "" || !c.HasAuthority() {
-		return relay(out)
+		return relay(out, flags...)
 	}
 	a.signElsewhere = func(public crypto.PublicKey) (certificate, ca *x509.Certificate, err error) {
 		der, err := x509.MarshalPKIXPublicKey(public)
@@ -27,7 +31,7 @@ func (a *Application) AdmitThrough(ctx context.Context, c *config.Config, out io
 			return nil, nil, err
 		}
 		var output bytes.Buffer
-		err = relay(&output, "--public-key="+base64.StdEncoding.EncodeToString(der))
+		err = relay(&output, append(flags, "--public-key="+base64.StdEncoding.EncodeToString(der))...)
 		remarks, _, _ := bytes.Cut(output.Bytes(), []byte("-----BEGIN"))
 		fmt.Fprintf(out, "%s", remarks)
 		if err != nil {

@@ -67,9 +67,9 @@ func (a *Roles) Set(ctx context.Context, role issuer.Role, user string) error {
 	if err != nil {
 		return err
 	}
-	entry := effects.EtcdKey{Key: role.Key(), Value: user}
+	entry, former := effects.EtcdKey{Key: role.Key(), Value: user}, ""
 	if n := slices.IndexFunc(keys, func(k effects.EtcdKey) bool { return k.Key == entry.Key }); n >= 0 {
-		entry.Revision = keys[n].Revision
+		entry.Revision, former = keys[n].Revision, keys[n].Value
 	} else if user == "" {
 		fmt.Fprintf(a.Out, "%s was not allowed.\n", role)
 		return nil
@@ -82,7 +82,8 @@ func (a *Roles) Set(ctx context.Context, role issuer.Role, user string) error {
 		return fmt.Errorf("write %s: %w", entry.Key, err)
 	}
 	if user == "" {
-		fmt.Fprintf(a.Out, "%s can no longer request certificates. Its last one is valid for up to %.0f hours.\n", role, issuer.Life.Hours())
+		fmt.Fprintf(a.Out, "%s can no longer request certificates. Its last one is valid until it expires.\n"+
+			"To retire its user too, run etcd-appliance dismiss %s\n", role, cli.Quote(cli.Escaped(former)))
 		return nil
 	}
 	fmt.Fprintf(a.Out, "%s gets certificates for the user %s.\n%s", role, user, warning)

@@ -99,6 +99,12 @@ func (f *Flags) Members(c *config.Config) ([]string, error) {
 	return []string{m.url}, nil
 }
 
+// NamesMembers reports whether [Flags.Members] needs no default of etcdctl.
+func (f *Flags) NamesMembers(c *config.Config) bool {
+	_, err := memberHere(c)
+	return len(f.Endpoints) > 0 || f.stack != nil || err == nil
+}
+
 var errNoMember = errors.New("no cluster specified, and this host has no etcd-appliance member")
 
 // orLocal handles an error of [memberHere]. On a host without a member, it returns the server on

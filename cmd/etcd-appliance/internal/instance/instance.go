@@ -128,6 +128,10 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	if c.HealthAddress != "" && !c.DryRun {
 		go board.ServeHealth(watching, c.HealthAddress, log.With().Str("component", "status").Logger())
 	}
+	if c.HasAuthority() && !c.DryRun {
+		go watchIssued(watching, &c, v3, board)
+		go explainAlarm(watching, &c, board, log.With().Str("component", "certificates").Logger())
+	}
 	if c.TLS.CertificatePort != 0 && c.HasAuthority() && !c.DryRun {
 		renewal.whenReady(watching, func() {
 			clients := &awsclient.Clients{Called: board.Called}

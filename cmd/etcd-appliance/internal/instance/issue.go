@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -24,10 +26,7 @@ func issueCertificates(ctx context.Context, c *config.Config, clients *awsclient
 	defer etcd.Close()
 	handler := &issuer.Issuer{
 		STS: clients.STS, KMS: clients, Key: c.TLS.SigningKey(), CA: c.TLS.Clients.CA, Etcd: etcd, Log: log,
-		Endpoint: func() (string, error) {
-			host, err := ownAddress(c)
-			return "https://" + net.JoinHostPort(host, strconv.Itoa(c.ClientPort)), err
-		},
+		Endpoint: func() (string, error) { return ownEndpoint(c) }, Register: register{etcd},
 	}
 	told := ""
 	for {
@@ -45,6 +44,25 @@ func issueCertificates(ctx context.Context, c *config.Config, clients *awsclient
 		case <-time.After(5 * time.Second):
 		}
 	}
+}
+
+// register implements [issuer.Register].
+type register struct{ etcd *etcdv3.Etcd }
+
+func (r register) Life(ctx context.Context, endpoints []string, user string) (time.Duration, error) {
+	return (&issued.Records{Etcd: r.etcd, Endpoints: endpoints}).Life(ctx, user)
+}
+
+func (r register) Issued(ctx context.Context, endpoints []string, user, client string, c *x509.Certificate) error {
+	return (&issued.Records{Etcd: r.etcd, Endpoints: endpoints}).Add(ctx, issued.Certificate{
+		User: user, NoUser: c.Subject.CommonName == "", Issued: time.Now(), NotAfter: c.NotAfter, Client: client,
+	})
+}
+
+// ownEndpoint returns the client URL of this instance's member.
+func ownEndpoint(c *config.Config) (string, error) {
+	host, err := ownAddress(c)
+	return "https://" + net.JoinHostPort(host, strconv.Itoa(c.ClientPort)), err
 }
 
 // ownAddress returns the private address of this instance, which is the first one in its

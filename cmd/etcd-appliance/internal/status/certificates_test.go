@@ -12,7 +12,7 @@ import (
 // A file can contain several certificates.
 func TestCertificateGauges_ShowTheFirstExpiryOfEachFile(t *testing.T) {
 	gauges := func(b *Board) []string {
-		return slices.DeleteFunc(values(t, b), func(line string) bool { return !strings.Contains(line, "certificate") })
+		return slices.DeleteFunc(values(t, b), func(line string) bool { return !strings.Contains(line, "appliance_certificate") })
 	}
 	got, want := gauges(board()), []string{
 		`etcd_appliance_certificate_expiration_timestamp_seconds{file="/etc/etcd/ca.pem",setting="trusted-ca-file"} 1.7689968e+09`,

@@ -64,6 +64,9 @@ var (
 	alarm          = gauge("alarm", "1 if etcd has raised this alarm.", "kind")
 
 	expiration = gauge("certificate_expiration_timestamp_seconds", "When the certificate in a file expires. If a file has several, the first one that expires.", "setting", "file")
+
+	clientExpiration = gauge("client_certificate_expiration_timestamp_seconds", "When the newest certificate of an application expires.", "user")
+	clientDue        = gauge("client_certificate_due_timestamp_seconds", "When that certificate should have been renewed.", "user")
 )
 
 // Describe implements [prometheus.Collector]. It may name nothing, and then the registry checks what Collect returns.
@@ -75,6 +78,10 @@ func (g gauges) Collect(to chan<- prometheus.Metric) {
 	set.value(buildInfo, 1, g.board.Version, runtime.Version())
 	for _, c := range firstOfEach(g.board.certified()) {
 		set.value(expiration, seconds(c.NotAfter), c.Setting, c.File)
+	}
+	for _, c := range g.board.ClientCertificates() {
+		set.value(clientExpiration, seconds(c.NotAfter), c.User)
+		set.value(clientDue, seconds(c.Due()), c.User)
 	}
 	s := g.board.Latest()
 	if s == nil {

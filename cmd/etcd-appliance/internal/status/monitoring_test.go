@@ -56,7 +56,7 @@ func TestAlerts_HaveARunbookAndATest(t *testing.T) {
 	const docs = "https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#"
 	for _, a := range alerts(t) {
 		section := strings.TrimPrefix(a.Annotations["runbook_url"], docs)
-		if section != "{{ $labels.code }}" && !strings.Contains(strings.ToLower(string(runbook)), "# "+section+"\n") {
+		if section != "{{ $labels.code }}" && !strings.Contains(strings.ReplaceAll(strings.ToLower(string(runbook)), " ", "-"), "#-"+section+"\n") {
 			t.Errorf("%s: docs/reports.md has no section %q", a.Alert, section)
 		}
 		existing(t, names, a.Alert, a.Expr)

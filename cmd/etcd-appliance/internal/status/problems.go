@@ -63,6 +63,7 @@ func (v *Survey) judge() {
 	}
 	v.Verdict.Remedy = v.remedyOf(v.Verdict.names)
 	v.announceRecovery()
+	v.judgeApplications()
 	v.Healthy, v.Notices = len(v.found) == 0, v.notices()
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -90,6 +91,7 @@ func board() *Board {
 	b.Called("EC2", "DescribeInstances", awsclient.OK)
 	b.Called("EC2", "DescribeInstances", awsclient.Throttled)
 	b.Certified(papers())
+	b.Issued([]issued.Certificate{{User: "app", Issued: noon, NotAfter: noon.AddDate(0, 0, 30), Client: "10.0.1.5"}})
 	b.Recorder.Turned(&states.Observation{Now: noon.Add(-time.Minute)}, &states.Decision{Reports: wonLeadership.Reports}) // so that the report has lasted
 	b.turn(leading(), wonLeadership)
 	return b

@@ -69,6 +69,9 @@ func (v *Survey) Screen(now time.Time) string {
 	for _, c := range v.expiring(now) {
 		line("TLS    %s", c)
 	}
+	if text := v.applicationsLine(); text != "" {
+		line("certs  %s", text)
+	}
 	if len(h.Busy) > 0 {
 		line("busy   %s", strings.Join(h.Busy, "; "))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -72,6 +73,7 @@ type Board struct {
 
 	latest       atomic.Pointer[Snapshot]
 	certificates atomic.Pointer[[]Certificate]
+	issued       atomic.Pointer[[]issued.Certificate]
 	unreachable  atomic.Pointer[[]string]
 	decisions    []LoggedDecision // only for the loop; replaced and never changed, because snapshots share it
 	counters     *counters

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -50,6 +51,9 @@ type Status struct {
 	DNS          DNS           `json:"dns"`
 	Migration    *Migration    `json:"migration,omitempty"` // only with --join, or while the cluster migrates
 	Rejected     *Rejected     `json:"rejected,omitempty"`  // the last client whose TLS handshake has failed, for ten minutes
+
+	// ClientCertificates are the newest certificates of the ten applications that are due first.
+	ClientCertificates []issued.Certificate `json:"clientCertificates,omitempty"`
 
 	Certificates []Certificate    `json:"certificates"`     // certificates that this instance presents or trusts; empty without TLS
 	Decisions    []LoggedDecision `json:"decisions"`        // the last ones, the newest first

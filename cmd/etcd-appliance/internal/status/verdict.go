@@ -52,6 +52,8 @@ type problem struct {
 	ofMembers bool
 	// isExpected says that it is a step of the change in progress.
 	isExpected bool
+	// ofApplication says that the cluster itself is not affected. It has its own alarm.
+	ofApplication bool
 }
 
 func (p *problem) String() string {

@@ -25,6 +25,7 @@ type Vitals struct {
 	Serving    int      // 1 if clients can write through this member
 	Problems   int      // conditions that need an operator if they last
 	Restored   int      // 1 if this instance has just restored the cluster
+	Expiring   int      `json:",omitempty"` // applications whose certificates are due; without any, the metric costs nothing
 	ArchiveAge *float64 `json:",omitempty"` // seconds; only from the daemon that writes the archive
 }
 
@@ -36,13 +37,16 @@ func (b *Board) Vitals(s *Snapshot) Vitals {
 	own := surveyOf(b.Status(s))
 	judgesMembers := s.Decision.To == states.LeadingHousekeeping && now.Sub(s.grown) >= replaceTime
 	isWhole := s.healthyVoters() >= f.Group.Desired
-	problems := slices.DeleteFunc(own.found, func(p problem) bool { return alive && (p.ofMembers && !judgesMembers || p.isExpected && isWhole) })
+	problems := slices.DeleteFunc(own.found, func(p problem) bool {
+		return p.ofApplication || alive && (p.ofMembers && !judgesMembers || p.isExpected && isWhole)
+	})
 	restored := slices.ContainsFunc(s.Events, func(e events.Event) bool { return e.Kind == events.Restore && now.Sub(e.Time) < restoreNews })
 	v := Vitals{
 		// The repair of a full database disarms the alarm again and again, for moments.
 		Serving:  countTrue(own.Verdict.Grade != Bad && s.takesWrites(now) && now.Sub(s.alarmed) >= lastingAfter),
 		Problems: len(problems),
 		Restored: countTrue(restored),
+		Expiring: len(own.Here.ExpiryWarnings()),
 	}
 	if f.Archive.Running && !f.Archive.Complete.IsZero() {
 		v.ArchiveAge = new(now.Sub(f.Archive.Complete).Round(time.Second).Seconds())

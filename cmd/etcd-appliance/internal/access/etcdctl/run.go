@@ -55,7 +55,7 @@ func Run(ctx context.Context, t *ui.Terminal, c *config.Config, endpoints []stri
 			return err
 		}
 		defer remove()
-		if _, err := (&access.Certificate{User: "root", Dir: dir, Days: 1}).Write(ctx, c); err != nil {
+		if _, err := (&access.Certificate{User: "root", Dir: dir, Life: 24 * time.Hour}).Write(ctx, c); err != nil {
 			return err
 		}
 		files = tlsfiles.Files{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "root.pem"), Key: filepath.Join(dir, "root.key")}

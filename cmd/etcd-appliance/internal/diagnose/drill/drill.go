@@ -259,7 +259,7 @@ func (d *Drill) loseAll() acts.Act {
 func (d *Drill) awaitVerdict(ctx context.Context) error {
 	return wait.For(ctx, lookEvery, func() error {
 		v, err := d.Survey(ctx)
-		if err == nil && !v.Healthy {
+		if err == nil && !v.IsWhole() {
 			return errors.New(v.Verdict.Title + ". " + v.Verdict.Cause)
 		}
 		return err

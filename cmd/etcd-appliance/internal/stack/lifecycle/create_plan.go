@@ -369,7 +369,7 @@ func (p parameters) recovery() string {
 // monthlyCost estimates USD from the list prices in docs/lifecycle.md#cost. It scales the price of
 // m6i.large, 0.096 an hour, by vCPUs and memory.
 func monthlyCost(p parameters, t *instanceType, hasPublicAddress bool) float64 {
-	const hours, rootVolume, services = 730, 8, 8.3
+	const hours, rootVolume, services = 730, 8, 8.4
 	var volume float64
 	_, _ = fmt.Sscan(p["VolumeSize"], &volume) // the template allows only numbers
 	instance := hours*(0.034*t.cpus+0.0035*t.gib) + 0.08*(volume+rootVolume)

@@ -341,7 +341,7 @@ func (u *update) apply(ctx context.Context) (err error) {
 		}
 	}
 	err = u.verify(ctx, k, "updated")
-	wasHealthy := u.seen != nil && u.seen.Healthy
+	wasHealthy := u.seen != nil && u.seen.IsWhole()
 	if isObserved(err) && wasHealthy && u.isSuspect() {
 		return u.undo(ctx, k, err)
 	}
@@ -414,7 +414,7 @@ func (u *update) objectionTo(v *status.Survey, since time.Time) error {
 	switch {
 	case v.Here.At.Before(since):
 		return errors.New("no daemon has sent its status since then")
-	case !v.Healthy:
+	case !v.IsWhole():
 		return fmt.Errorf("the cluster is not healthy: %s", list(v.Problems))
 	case v.Here.Group.Desired < u.parameters.size():
 		return fmt.Errorf("the group has a desired capacity of %d", v.Here.Group.Desired)

@@ -232,14 +232,14 @@ func (u *update) checkHealth(ctx context.Context) error {
 		return nil
 	}
 	if err := u.observeWhile(ctx, 150*u.pause, func() error {
-		if !u.seen.Healthy && u.seen.IsWorking() && !u.force {
+		if !u.seen.IsWhole() && u.seen.IsWorking() && !u.force {
 			return errors.New(u.seen.Change.Progress)
 		}
 		return nil
 	}); err != nil {
 		return err
 	}
-	if !u.seen.Healthy && !u.makesRoom() {
+	if !u.seen.IsWhole() && !u.makesRoom() {
 		return u.object("see etcd-appliance status --stack "+u.stack.name+", and repair the cluster first",
 			"this replaces the instances of a cluster that is not healthy: %s", list(u.seen.Problems))
 	}

@@ -36,6 +36,7 @@ func TestPolicy_AllowsExactlyTheCallsOfTheCode(t *testing.T) {
 	t.Parallel()
 	calls := map[string]bool{"autoscaling:CreateOrUpdateTags": true} // by etcd-appliance roll, on an instance
 	calls["cloudformation:SignalResource"] = true
+	calls["cloudwatch:DescribeAlarms"], calls["cloudwatch:SetAlarmState"] = true, true
 	for call := range reflect.TypeFor[cloudwatch.Calls]().Fields() {
 		calls["logs:"+call.Name] = true
 	}

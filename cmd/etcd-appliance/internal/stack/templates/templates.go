@@ -221,6 +221,7 @@ func (v Values) policy(when func(condition, statements string) string) string {
 	fields["Roll"] = v.inEveryRegion("iam-roll.json")
 	fields["Replace"], fields["Peers"] = when("ReplaceUnhealthy", v.replace()), when("SpansRegions", v.peers())
 	fields["Archive"] = when("HasArchive", v.archive())
+	fields["Alarm"] = when("Monitor", render("iam-alarm.json", fields))
 	fields["Restore"] = when("Restores", v.restore())
 	fields["ReadSource"], fields["Logs"] = when("SourceInS3", render("iam-source.json", fields)), when("Monitor", render("iam-logs.json", fields))
 	if fields["Signal"], fields["Login"] = when("Wait", render("iam-signal.json", fields)), ""; v.Login {

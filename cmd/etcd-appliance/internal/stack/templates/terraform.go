@@ -26,7 +26,7 @@ func Terraform() map[string]string {
 		"Policy": hcl(policy), "Replace": hcl(v.replace()), "Peers": hcl(v.peers()), "Archive": hcl(v.archive()), "KeyPolicy": hcl(KeyPolicy(v)),
 		"BucketPolicy": strings.ReplaceAll(hcl(render("bucket-policy.json", v.fields())), "${Bucket}", "${local.archive_bucket}"), "UserData": userData,
 		"Restore": hcl(v.restore()), "Balancer": render("terraform/balancer.tf", nil),
-		"Logs": hcl(render("iam-logs.json", v.fields())), "Signal": hcl(render("iam-signal.json", v.fields())),
+		"Alarm": hcl(render("iam-alarm.json", v.fields())), "Logs": hcl(render("iam-logs.json", v.fields())), "Signal": hcl(render("iam-signal.json", v.fields())),
 		"Login": hcl(render("iam-login.json", nil)), "ReadSource": hcl(render("iam-source.json", v.fields())),
 		"Monitoring": render("terraform/monitoring.tf", map[string]string{"Alarms": moduleAlarms.render()}),
 	})}

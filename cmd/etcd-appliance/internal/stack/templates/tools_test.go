@@ -299,6 +299,9 @@ func checkPolicy(t *testing.T, policy string, v Values) {
 		onlyIf(v.LogGroup != "", request{Action: "logs:" + action, Resource: logGroup + "/etcd-appliance/" + v.ClusterName + part})
 		onlyIf(false, request{Action: "logs:" + action, Resource: logGroup + "/etcd-appliance/" + v.ClusterName + "2" + part})
 	}
+	alarms := "arn:aws:cloudwatch:" + v.Region + ":" + v.Account + ":alarm:etcd-cluster-" + v.ClusterName
+	onlyIf(v.LogGroup != "", request{Action: "cloudwatch:SetAlarmState", Resource: alarms + "-certificate-expires"})
+	onlyIf(false, request{Action: "cloudwatch:SetAlarmState", Resource: alarms + "-no-quorum"})
 	onlyIf(v.SignalStack != "", request{Action: "cloudformation:SignalResource", Resource: stacks + "etcd/1b2c"})
 	onlyIf(false, request{Action: "cloudformation:SignalResource", Resource: stacks + "another/1b2c"})
 	onlyIf(v.Login, request{Action: "ssmmessages:OpenDataChannel", Resource: "*"})

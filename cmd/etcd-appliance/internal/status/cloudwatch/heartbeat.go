@@ -35,6 +35,9 @@ func newHeartbeat(now time.Time, s status.Status, v status.Vitals) heartbeat {
 	if v.ArchiveAge != nil {
 		metrics = append(metrics, metric{"ArchiveAge"})
 	}
+	if v.Expiring > 0 {
+		metrics = append(metrics, metric{"Expiring"})
+	}
 	directives := []directive{{"EtcdAppliance", [][]string{{"Cluster"}}, metrics}}
 	return heartbeat{AWS: metadata{now.UnixMilli(), directives}, Cluster: s.Cluster, Vitals: v, Status: s}
 }

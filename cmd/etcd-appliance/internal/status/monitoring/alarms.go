@@ -10,6 +10,9 @@ type Alarm struct {
 	NeedsArchive       bool
 }
 
+// CertificateAlarm is the name of the alarm whose reason the leader's daemon completes.
+const CertificateAlarm = "certificate-expires"
+
 // Alarms returns the alarms of the templates.
 func Alarms() []Alarm {
 	return []Alarm{
@@ -17,5 +20,6 @@ func Alarms() []Alarm {
 		{"ArchiveAlarm", "archive-stale", "The archive lacks the last minutes", "Minimum", "ArchiveAge", "Greater", 120, 5, true, true},
 		{"ReportAlarm", "standing-report", "A problem has lasted for 10 minutes", "Maximum", "Problems", "Greater", 0, 10, false, false},
 		{"RestoreAlarm", "restored", "The cluster was restored, and may lack its last writes", "Maximum", "Restored", "Greater", 0, 1, false, false},
+		{"CertificateAlarm", CertificateAlarm, "An application needs a new certificate, and etcd-appliance status names it", "Maximum", "Expiring", "Greater", 0, 1, false, false},
 	}
 }

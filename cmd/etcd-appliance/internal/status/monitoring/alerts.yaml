@@ -155,6 +155,15 @@ groups:
           summary: 'A certificate on {{ $labels.instance }} expires soon'
           description: '{{ $labels.file }} ({{ $labels.setting }}) is valid for another {{ $value | humanizeDuration }}. After that, new connections fail.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#etcdappliancecertificateexpires
+      - alert: EtcdApplianceClientCertificateExpires
+        expr: max by (cluster, user) (etcd_appliance_client_certificate_due_timestamp_seconds) < time()
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The application {{ $labels.user }} needs a new certificate'
+          description: 'Run etcd-appliance status {{ $labels.cluster }}, which shows the command that renews it.'
+          runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#alarm-certificate-expires
       - alert: EtcdApplianceMemberLags
         expr: etcd_appliance_member_lag_entries > 5000
         for: 5m

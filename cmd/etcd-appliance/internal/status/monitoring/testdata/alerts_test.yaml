@@ -396,6 +396,22 @@ tests:
         exp_samples:
           - labels: '{alertname="EtcdApplianceCertificateExpires",instance="b"}'
             value: 1
+  - name: EtcdApplianceClientCertificateExpires
+    interval: 1m
+    input_series:
+      - series: 'etcd_appliance_client_certificate_due_timestamp_seconds{job="etcd-appliance",cluster="c",instance="a",user="app"}'
+        values: '1200x60'
+      - series: 'etcd_appliance_client_certificate_due_timestamp_seconds{job="etcd-appliance",cluster="c",instance="a",user="web"}'
+        values: '1200x10 86400x50'
+    promql_expr_test:
+      - expr: count(ALERTS)
+        eval_time: 15m
+        exp_samples: []
+      - expr: count by (alertname, user) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - labels: '{alertname="EtcdApplianceClientCertificateExpires",user="app"}'
+            value: 1
   - name: EtcdApplianceMemberLags
     interval: 1m
     input_series:

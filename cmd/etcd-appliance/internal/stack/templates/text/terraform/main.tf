@@ -263,6 +263,9 @@ resource "aws_iam_role_policy" "instance" {
         <% Logs %>
       ] : s if var.cloudwatch],
       [for s in [
+        <% Alarm %>
+      ] : s if var.cloudwatch],
+      [for s in [
         <% Signal %>
       ] : s if local.signal_stack != ""],
       [for s in [

@@ -1,0 +1,48 @@
+package access
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// Record returns what the cluster is to know of a certificate that an operator has signed.
+func (f *Certificate) Record(c *x509.Certificate) issued.Certificate {
+	record := issued.Certificate{User: f.User, NoUser: f.commonName() == "", Issued: time.Now(), NotAfter: c.NotAfter}
+	if f.User == "" {
+		record.User = issued.Nameless
+	}
+	return record
+}
+
+// Recording returns the query that stores a record.
+func Recording(record *issued.Certificate, connect func(context.Context) (*cluster.Connection, error)) relay.Query[struct{}] {
+	return relay.Query[struct{}]{Name: "issued", Run: func(ctx context.Context) (struct{}, error) {
+		etcd, err := connect(ctx)
+		if err != nil {
+			return struct{}{}, err
+		}
+		defer etcd.Close()
+		return struct{}{}, recordsOf(etcd).Add(ctx, *record)
+	}}
+}
+
+// RemarkOnRecord says whether the cluster will warn of a certificate's expiry. A failure to record
+// it is no error, because the certificate may be needed while the cluster is down.
+func RemarkOnRecord(out io.Writer, failure error) {
+	if failure == nil {
+		remark(out, "The cluster warns before this certificate expires.")
+		return
+	}
+	remark(out, fmt.Sprintf("warning: the cluster does not know this certificate, and cannot warn before it expires: %v", failure))
+	if hint := cli.HintOf(failure); hint != "" {
+		remark(out, hint)
+	}
+}

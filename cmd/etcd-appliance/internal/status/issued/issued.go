@@ -1,0 +1,67 @@
+// Package issued keeps, in etcd, the newest client certificate of each user, so that its expiry is
+// known in advance. etcd itself only logs a certificate when it rejects it.
+package issued
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+)
+
+// Notice is how long before its expiry a certificate is due for renewal, at most.
+const Notice = 30 * 24 * time.Hour
+
+// Nameless stands for the user of a certificate without one, in the names of its files and units.
+const Nameless = "client"
+
+// Certificate is the newest certificate of a user. Its JSON is stored, so the fields must stay.
+type Certificate struct {
+	User     string    `json:"user"`
+	NoUser   bool      `json:"noUser,omitempty"` // the certificate itself does not name the user
+	Issued   time.Time `json:"issued"`
+	NotAfter time.Time `json:"notAfter"`
+	// Client is the address from which an IAM role has requested it; empty if an operator has signed it.
+	Client    string `json:"client,omitempty"`
+	IsRenewal bool   `json:"renewal,omitempty"` // it has replaced a valid one
+}
+
+// Due returns the time from which the certificate needs attention. One that is renewed regularly
+// may be valid for less than [Notice], so it gets half of its life.
+func (c *Certificate) Due() time.Time {
+	notice := Notice
+	if c.Client != "" || c.IsRenewal {
+		notice = min(notice, c.NotAfter.Sub(c.Issued)/2)
+	}
+	return c.NotAfter.Add(-notice)
+}
+
+// IsDue reports whether the certificate needs attention.
+func (c *Certificate) IsDue(now time.Time) bool { return !now.Before(c.Due()) }
+
+// Warning names the user, and the commands that end the warning. It only changes at the expiry,
+// because each new text notifies the alarm's recipients.
+func (c *Certificate) Warning(now time.Time, cluster string) string {
+	verb, user, flag := "expires", cli.Quote(c.User), "--user "+cli.Quote(c.User)
+	if !now.Before(c.NotAfter) {
+		verb = "has expired"
+	}
+	unit := Unit(c.User)
+	if c.NoUser {
+		flag, unit = "--no-user", Unit("")
+	}
+	renew := fmt.Sprintf("to renew it, run etcd-appliance cert %s %s in the directory of its files", cli.Quote(cluster), flag)
+	if c.Client != "" {
+		renew = fmt.Sprintf("its renewal has stopped: on %s, run systemctl start %s, or read the log of its sidecar", c.Client, cli.Quote(unit))
+	}
+	return fmt.Sprintf("the newest certificate of the user %s %s at %s UTC: %s; if it is no longer used, run etcd-appliance dismiss %s --stack %s",
+		user, verb, c.NotAfter.UTC().Format(time.DateTime), renew, user, cli.Quote(cluster))
+}
+
+// Unit returns the name of the systemd service and timer that renew the certificate with a common
+// name. systemd would take an @ for the start of an instance name.
+func Unit(user string) string {
+	return "etcd-certificate-" + strings.ReplaceAll(cmp.Or(user, Nameless), "@", "-at-")
+}
