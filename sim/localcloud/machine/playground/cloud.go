@@ -91,8 +91,12 @@ func respond(w io.Writer, cloud *machine.Cloud, archive, request string) error {
 	case cloud.Machine(id) == nil:
 		return fmt.Errorf("no machine %q; bin/playground list shows them", id)
 	case name == "cut":
+		// Its network namespace would refuse connections, which shows the daemons that the host is alive.
+		err := cloud.Machine(id).Partition(machine.FromAll)
 		cloud.Machine(id).PowerCut()
+		return err
 	case name == "boot":
+		_ = cloud.Machine(id).Heal() // it fails unless the machine was cut
 		return cloud.Machine(id).Boot()
 	case name == "impair":
 		cloud.Do(func(c *awsfake.Cloud) { c.FailHealthCheck(id, 24*time.Hour) })
