@@ -22,6 +22,8 @@ type LaunchTemplate struct {
 type LaunchTemplateVersion struct {
 	UserData       string // decoded
 	SecurityGroups []string
+	// IOPS and Throughput are those of the first volume; 0 if the version does not set them.
+	IOPS, Throughput int32
 }
 
 // CreateLaunchTemplate stores version 1 of a template.
@@ -91,7 +93,18 @@ func launchTemplateVersion(data *types.RequestLaunchTemplateData) (v LaunchTempl
 	if err != nil {
 		return v, Error("InvalidUserData.Malformed", "Invalid BASE64 encoding of user data.")
 	}
-	return LaunchTemplateVersion{UserData: string(text), SecurityGroups: data.SecurityGroupIds}, nil
+	v = LaunchTemplateVersion{UserData: string(text), SecurityGroups: data.SecurityGroupIds}
+	if len(data.BlockDeviceMappings) == 0 || data.BlockDeviceMappings[0].Ebs == nil {
+		return v, nil
+	}
+	// The ratios of gp3 (https://docs.aws.amazon.com/ebs/latest/userguide/general-purpose.html).
+	// EC2 may refuse them only at the launch.
+	volume := data.BlockDeviceMappings[0].Ebs
+	v.IOPS, v.Throughput = aws.ToInt32(volume.Iops), aws.ToInt32(volume.Throughput)
+	if v.IOPS > 3000 && v.IOPS > 500*aws.ToInt32(volume.VolumeSize) || 4*v.Throughput > max(v.IOPS, 3000) {
+		return v, Error("InvalidParameterValue", "The ratio of the volume's size, IOPS and throughput is too high.")
+	}
+	return v, nil
 }
 
 func (t *LaunchTemplate) describe() *types.LaunchTemplate {

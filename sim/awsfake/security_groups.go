@@ -15,8 +15,12 @@ import (
 // not modelled: the simulator of the network reads its rules.
 type SecurityGroup struct {
 	ID, Name, Region string
+	VPC              string
 	Rules            []Rule // never changed
 }
+
+// The default VPC has an active peering connection with one other VPC. Any other ID is an unrelated VPC.
+const DefaultVPC, PeeredVPC = "vpc-1", "vpc-2"
 
 // Rule permits a range of addresses, or the instances of a security group, to
 // reach some ports.
@@ -52,7 +56,7 @@ func (c *Cloud) SecurityGroups() []SecurityGroup { return slices.Clone(c.state.s
 func (e *EC2Client) CreateSecurityGroup(ctx context.Context, in *ec2.CreateSecurityGroupInput, _ ...func(*ec2.Options)) (*ec2.CreateSecurityGroupOutput, error) {
 	return serve(ctx, e.c, e.call("CreateSecurityGroup"), in, func(r *request, in *ec2.CreateSecurityGroupInput) (*ec2.CreateSecurityGroupOutput, error) {
 		r.touch()
-		g := SecurityGroup{ID: "sg-0" + r.newID(), Name: aws.ToString(in.GroupName), Region: orText(r.call.Region, r.opt.Region)}
+		g := SecurityGroup{ID: "sg-0" + r.newID(), Name: aws.ToString(in.GroupName), VPC: orText(aws.ToString(in.VpcId), DefaultVPC), Region: orText(r.call.Region, r.opt.Region)}
 		r.state.security = append(r.state.security, g)
 		return &ec2.CreateSecurityGroupOutput{GroupId: aws.String(g.ID)}, nil
 	})
@@ -67,7 +71,7 @@ func (e *EC2Client) DescribeSecurityGroups(ctx context.Context, in *ec2.Describe
 			if err != nil {
 				return nil, err
 			}
-			out.SecurityGroups = append(out.SecurityGroups, types.SecurityGroup{GroupId: aws.String(g.ID), GroupName: aws.String(g.Name), IpPermissions: g.permissions()})
+			out.SecurityGroups = append(out.SecurityGroups, types.SecurityGroup{GroupId: aws.String(g.ID), GroupName: aws.String(g.Name), VpcId: aws.String(orText(g.VPC, DefaultVPC)), IpPermissions: g.permissions()})
 		}
 		return out, nil
 	})
@@ -130,10 +134,27 @@ func (e *EC2Client) AuthorizeSecurityGroupIngress(ctx context.Context, in *ec2.A
 			if slices.ContainsFunc(rules, rule.same) {
 				return nil, Error("InvalidPermission.Duplicate", fmt.Sprintf("the specified rule \"peer: %s, %s, from port: %d, to port: %d, ALLOW\" already exists", rule.CIDR+rule.Group, strings.ToUpper(rule.Protocol), rule.From, rule.To))
 			}
-			return append(rules, rule), nil
+			return append(rules, rule), r.checkSource(in.GroupId, rule)
 		})
 		return &ec2.AuthorizeSecurityGroupIngressOutput{Return: aws.Bool(true)}, err
 	})
+}
+
+// checkSource refuses a source group that is neither in the same VPC nor in a peered one
+// (https://docs.aws.amazon.com/vpc/latest/peering/vpc-peering-security-groups.html).
+func (r *request) checkSource(id *string, rule Rule) error {
+	if rule.Group == "" {
+		return nil
+	}
+	source, err := r.securityGroup(&r.state, &rule.Group)
+	if err != nil {
+		return err
+	}
+	g, _ := r.securityGroup(&r.state, id) // the caller has found it
+	if both := []string{g.VPC, source.VPC}; g.VPC != source.VPC && (!slices.Contains(both, DefaultVPC) || !slices.Contains(both, PeeredVPC)) {
+		return Error("InvalidGroup.NotFound", "You have specified two resources that belong to different networks.")
+	}
+	return nil
 }
 
 // RevokeSecurityGroupIngress removes rules, all or none.

@@ -32,7 +32,7 @@ type compute struct {
 	region string
 }
 
-const defaultVPC = "vpc-1"
+const defaultVPC = awsfake.DefaultVPC
 
 // selects reports whether the filters with a name accept a value.
 func selects(filters []types.Filter, name, value string) bool {
@@ -76,7 +76,22 @@ func (compute) DescribeRouteTables(context.Context, *ec2.DescribeRouteTablesInpu
 	}}}, nil
 }
 
-// instanceTypes have 2 vCPUs and 8 GiB (https://docs.aws.amazon.com/ec2/latest/instancetypes/gp.html).
+// DescribeVpcPeeringConnections has an active connection, and one that was never accepted.
+func (c compute) DescribeVpcPeeringConnections(_ context.Context, in *ec2.DescribeVpcPeeringConnectionsInput) (*ec2.DescribeVpcPeeringConnectionsOutput, error) {
+	out := &ec2.DescribeVpcPeeringConnectionsOutput{}
+	for _, peer := range []struct{ vpc, state string }{{awsfake.PeeredVPC, "active"}, {"vpc-3", "pending-acceptance"}} {
+		if selects(in.Filters, "status-code", peer.state) && selects(in.Filters, "requester-vpc-info.vpc-id", peer.vpc) && selects(in.Filters, "accepter-vpc-info.vpc-id", defaultVPC) {
+			out.VpcPeeringConnections = append(out.VpcPeeringConnections, types.VpcPeeringConnection{
+				RequesterVpcInfo: &types.VpcPeeringConnectionVpcInfo{VpcId: &peer.vpc, Region: &c.region},
+				AccepterVpcInfo:  &types.VpcPeeringConnectionVpcInfo{VpcId: aws.String(defaultVPC), Region: &c.region},
+			})
+		}
+	}
+	return out, nil
+}
+
+// instanceTypes have 2 vCPUs and 8 GiB, and all get the EBS limits of m6i.large
+// (https://docs.aws.amazon.com/ec2/latest/instancetypes/gp.html).
 var instanceTypes = map[types.InstanceType]types.ArchitectureType{"m6i.large": "x86_64", "m7i.large": "x86_64", "m6g.large": "arm64"}
 
 func (compute) DescribeInstanceTypes(_ context.Context, in *ec2.DescribeInstanceTypesInput) (*ec2.DescribeInstanceTypesOutput, error) {
@@ -88,6 +103,9 @@ func (compute) DescribeInstanceTypes(_ context.Context, in *ec2.DescribeInstance
 		out.InstanceTypes = append(out.InstanceTypes, types.InstanceTypeInfo{
 			InstanceType: name, ProcessorInfo: &types.ProcessorInfo{SupportedArchitectures: []types.ArchitectureType{instanceTypes[name]}},
 			VCpuInfo: &types.VCpuInfo{DefaultVCpus: aws.Int32(2)}, MemoryInfo: &types.MemoryInfo{SizeInMiB: aws.Int64(8192)},
+			EbsInfo: &types.EbsInfo{EbsOptimizedInfo: &types.EbsOptimizedInfo{
+				BaselineIops: aws.Int32(3600), BaselineThroughputInMBps: aws.Float64(81.25), MaximumIops: aws.Int32(40000), MaximumThroughputInMBps: aws.Float64(1250),
+			}},
 		})
 	}
 	return out, nil

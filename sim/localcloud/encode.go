@@ -113,6 +113,8 @@ func scalar(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.String:
 		return v.String()
+	case reflect.Float64:
+		return strconv.FormatFloat(v.Float(), 'f', -1, 64)
 	case reflect.Bool:
 		return strconv.FormatBool(v.Bool())
 	case reflect.Int32, reflect.Int64:

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	cfn "github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 )
@@ -28,7 +29,8 @@ type changeSet struct {
 // provider schemas (https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/resource-type-schemas.html).
 var recreating = map[string]types.RequiresRecreation{
 	"AutoScalingGroup.AutoScalingGroupName": "Always", "AutoScalingGroup.LaunchTemplate": "Conditionally", "AutoScalingGroup.VPCZoneIdentifier": "Conditionally",
-	"SecurityGroup.GroupDescription": "Always", "SecurityGroup.GroupName": "Always", "SecurityGroup.VpcId": "Always", "SecurityGroupIngress.CidrIp": "Always",
+	"SecurityGroup.GroupDescription": "Always", "SecurityGroup.GroupName": "Always", "SecurityGroup.VpcId": "Always",
+	"SecurityGroupIngress.CidrIp": "Always", "SecurityGroupIngress.GroupId": "Always", "SecurityGroupIngress.SourceSecurityGroupId": "Always",
 	"HostedZone.Name": "Always", "Bucket.BucketName": "Always", "Alias.AliasName": "Always", "Alarm.AlarmName": "Always", "Subscription.Endpoint": "Always",
 }
 
@@ -84,29 +86,66 @@ func (s *Stack) compare(next *Stack) (changes []types.Change, err error) {
 		add(types.ChangeActionAdd, id, next.typeOf(id), nil)
 	}
 	var removed []string
-	hasNewVersion := false
-	for _, id := range s.order { // the launch template is before its group
-		kind := s.typeOf(id)
+	modified := map[string][]types.ResourceChangeDetail{}
+	for _, id := range s.order {
 		if wanted, _ := next.wants(id); !wanted {
 			removed = append(removed, id)
-			continue
-		}
-		details, err := s.compareResource(next, id)
-		if err != nil {
+		} else if modified[id], err = s.compareResource(next, id); err != nil {
 			return nil, invalid(err.Error())
 		}
-		if kind == groupType && hasNewVersion {
-			details = append(details, detailOf(kind, "LaunchTemplate", types.EvaluationTypeDynamic))
-		}
-		if len(details) > 0 {
-			add(types.ChangeActionModify, id, kind, details)
-			hasNewVersion = hasNewVersion || kind == "AWS::EC2::LaunchTemplate"
+	}
+	next.propagate(modified)
+	for _, id := range s.order { // the launch template is before its group
+		if len(modified[id]) > 0 {
+			add(types.ChangeActionModify, id, s.typeOf(id), modified[id])
 		}
 	}
 	for _, id := range removed {
 		add(types.ChangeActionRemove, id, s.typeOf(id), nil)
 	}
 	return changes, nil
+}
+
+// propagate marks each property that has a GetAtt of a modified resource, even if the attribute
+// cannot change. A Ref does not propagate (LocalStack's recording of AWS,
+// test_unrelated_changes_update_propagation). That a branch of Fn::If counts although it is not
+// taken is an assumption.
+func (s *Stack) propagate(modified map[string][]types.ResourceChangeDetail) {
+	var causes []string
+	for _, id := range slices.Sorted(maps.Keys(modified)) {
+		if len(modified[id]) > 0 {
+			causes = append(causes, id)
+		}
+	}
+	for i := 0; i < len(causes); i++ {
+		for _, id := range slices.Sorted(maps.Keys(modified)) {
+			all := cmp.Or(field(field(&s.template.Resources, id), "Properties"), &yaml.Node{})
+			for pair := range slices.Chunk(all.Content, 2) {
+				for _, attribute := range attributesIn(pair[1], causes[i]) {
+					detail := detailOf(s.typeOf(id), pair[0].Value, types.EvaluationTypeDynamic)
+					detail.ChangeSource, detail.CausingEntity = types.ChangeSourceResourceAttribute, &attribute
+					modified[id] = append(modified[id], detail)
+				}
+			}
+			if len(modified[id]) > 0 && !slices.Contains(causes, id) {
+				causes = append(causes, id)
+			}
+		}
+	}
+}
+
+// attributesIn returns the attributes of a resource that a value uses, as RESOURCE.NAME.
+func attributesIn(n *yaml.Node, resource string) (found []string) {
+	if function, argument := call(n); function == "GetAtt" {
+		found = append(found, argument.Value)
+	}
+	for _, name := range variable.FindAllString(n.Value, -1) {
+		found = append(found, strings.Trim(name, "${}"))
+	}
+	for _, child := range n.Content {
+		found = append(found, attributesIn(child, resource)...)
+	}
+	return slices.DeleteFunc(found, func(name string) bool { return !strings.HasPrefix(name, resource+".") })
 }
 
 func (s *Stack) compareResource(next *Stack, id string) (details []types.ResourceChangeDetail, err error) {

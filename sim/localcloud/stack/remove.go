@@ -23,6 +23,8 @@ func (s *Stack) remove(id string, retaining []string) (err error) {
 		err = errRetained
 	case s.typeOf(id) == groupType:
 		err = s.removeGroup(name)
+	case s.typeOf(id) == ingressType:
+		err = s.setRules(s.resources[id], nil)
 	case s.typeOf(id) == "AWS::KMS::Alias":
 		_, err = kms.NewFromConfig(s.aws).DeleteAlias(s.ctx, &kms.DeleteAliasInput{AliasName: name})
 	case s.typeOf(id) == "AWS::Route53::HostedZone":

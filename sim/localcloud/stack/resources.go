@@ -42,7 +42,7 @@ func init() { // not in the declaration, because the functions refer to the tabl
 		"AWS::EC2::Instance":             {createInstance, nil},
 		"AWS::EC2::LaunchTemplate":       {createLaunchTemplate, updateLaunchTemplate},
 		"AWS::EC2::SecurityGroup":        {createSecurityGroup, updateSecurityGroup},
-		"AWS::EC2::SecurityGroupIngress": {createIngress, nil},
+		"AWS::EC2::SecurityGroupIngress": {createIngress, updateIngress},
 		"AWS::IAM::InstanceProfile":      {accept, nil},
 		"AWS::IAM::Policy":               {accept, nil},
 		"AWS::IAM::Role":                 {accept, nil},
@@ -136,53 +136,6 @@ func createBucket(s *Stack, id string) (attributes, error) {
 	return attributes{"Ref": name}, err
 }
 
-func createSecurityGroup(s *Stack, id string) (attributes, error) {
-	p, err := s.properties(id)
-	if err != nil {
-		return nil, err
-	}
-	out, err := ec2.NewFromConfig(s.aws).CreateSecurityGroup(s.ctx, &ec2.CreateSecurityGroupInput{
-		GroupName: aws.String(s.nameOf(id)), Description: p.text("GroupDescription"), VpcId: p.text("VpcId"),
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, rule := range p.list("SecurityGroupIngress") {
-		if err := s.addRule(out.GroupId, rule); err != nil {
-			return nil, err
-		}
-	}
-	return attributes{"Ref": *out.GroupId, "GroupId": *out.GroupId, "description": *p.text("GroupDescription")}, nil
-}
-
-// updateSecurityGroup refuses what CloudFormation refuses: a new description needs a new group, whose name is taken.
-func updateSecurityGroup(s *Stack, id string) error {
-	p, err := s.properties(id)
-	if err == nil && p.text("GroupName") != nil && *p.text("GroupDescription") != s.resources[id]["description"] {
-		return errors.New("a custom-named resource requires replacing")
-	}
-	return err
-}
-
-func createIngress(s *Stack, id string) (attributes, error) {
-	p, err := s.properties(id)
-	if err != nil {
-		return nil, err
-	}
-	return attributes{"Ref": id}, s.addRule(p.text("GroupId"), p)
-}
-
-func (s *Stack) addRule(group *string, rule properties) error {
-	permission := ec2types.IpPermission{IpProtocol: rule.text("IpProtocol"), FromPort: rule.number("FromPort"), ToPort: rule.number("ToPort")}
-	if source := rule.text("SourceSecurityGroupId"); source != nil {
-		permission.UserIdGroupPairs = []ec2types.UserIdGroupPair{{GroupId: source, Description: rule.text("Description")}}
-	} else {
-		permission.IpRanges = []ec2types.IpRange{{CidrIp: rule.text("CidrIp"), Description: rule.text("Description")}}
-	}
-	_, err := ec2.NewFromConfig(s.aws).AuthorizeSecurityGroupIngress(s.ctx, &ec2.AuthorizeSecurityGroupIngressInput{GroupId: group, IpPermissions: []ec2types.IpPermission{permission}})
-	return err
-}
-
 func (s *Stack) launchTemplateData(id string) (*ec2types.RequestLaunchTemplateData, error) {
 	p, err := s.properties(id)
 	if err != nil {
@@ -192,7 +145,15 @@ func (s *Stack) launchTemplateData(id string) (*ec2types.RequestLaunchTemplateDa
 	if s.typeOf(id) == "AWS::EC2::Instance" {
 		data = p
 	}
-	return &ec2types.RequestLaunchTemplateData{UserData: data.text("UserData"), SecurityGroupIds: data.texts("SecurityGroupIds")}, nil
+	out := &ec2types.RequestLaunchTemplateData{UserData: data.text("UserData"), SecurityGroupIds: data.texts("SecurityGroupIds")}
+	for _, device := range data.list("BlockDeviceMappings") {
+		volume := device.fields("Ebs")
+		out.BlockDeviceMappings = append(out.BlockDeviceMappings, ec2types.LaunchTemplateBlockDeviceMappingRequest{
+			DeviceName: device.text("DeviceName"),
+			Ebs:        &ec2types.LaunchTemplateEbsBlockDeviceRequest{VolumeSize: volume.number("VolumeSize"), Iops: volume.number("Iops"), Throughput: volume.number("Throughput")},
+		})
+	}
+	return out, nil
 }
 
 func createLaunchTemplate(s *Stack, id string) (attributes, error) {

@@ -110,6 +110,7 @@ func (v *Service) rollBack(d *deployment) types.StackStatus {
 // update makes the changes, of which the removals are last.
 func (v *Service) update(d *deployment, c *changeSet) error {
 	s, old := d.engine, d.engine.template
+	uncertain := s.uncertain(c.changes)
 	s.template, s.parameters = c.next.template, maps.Clone(c.next.parameters)
 	defer func() { s.template = c.next.template }()
 	for _, change := range c.changes {
@@ -124,6 +125,9 @@ func (v *Service) update(d *deployment, c *changeSet) error {
 			d.resources = slices.DeleteFunc(d.resources, func(r types.StackResource) bool { return *r.LogicalResourceId == id })
 			v.mu.Unlock()
 		default:
+			if now, _ := s.properties(id); uncertain[id] != nil && now.equals(uncertain[id]) {
+				continue
+			}
 			if err = s.modify(id, change.ResourceChange.Replacement == types.ReplacementTrue); err == nil && s.typeOf(id) == groupType {
 				err = v.awaitGroup(d, s.resources[id]["Ref"])
 			}
@@ -135,6 +139,19 @@ func (v *Service) update(d *deployment, c *changeSet) error {
 	}
 	s.template = c.next.template
 	return v.publish(d)
+}
+
+// uncertain returns the current properties of the resources that have only dynamic changes. An update
+// leaves such a resource alone if they turn out the same.
+func (s *Stack) uncertain(changes []types.Change) map[string]properties {
+	isStatic := func(d types.ResourceChangeDetail) bool { return d.Evaluation == types.EvaluationTypeStatic }
+	current := map[string]properties{}
+	for _, change := range changes {
+		if c := change.ResourceChange; c.Action == types.ChangeActionModify && !slices.ContainsFunc(c.Details, isStatic) {
+			current[*c.LogicalResourceId], _ = s.properties(*c.LogicalResourceId) // compare has evaluated them
+		}
+	}
+	return current
 }
 
 func (s *Stack) modify(id string, replaces bool) (err error) {

@@ -45,7 +45,35 @@ func (s *Session) createChangeSet(ctx context.Context, k *stack, t *template, p 
 		s.discard(ctx, c)
 		return nil, err
 	}
+	c.dropUnaffected()
 	return c, nil
+}
+
+// dropUnaffected removes what cannot change. CloudFormation lists each user of any attribute of a
+// modified resource, although a resource keeps its ID and its ARN unless it is replaced.
+func (c *changeSet) dropUnaffected() {
+	var dropped []string
+	cannotChange := func(d types.ResourceChangeDetail) bool {
+		cause, attribute, _ := strings.Cut(aws.ToString(d.CausingEntity), ".")
+		stays := func(r types.ResourceChange) bool {
+			return aws.ToString(r.LogicalResourceId) == cause && r.Action == types.ChangeActionModify && !isReplaced(&r)
+		}
+		return d.ChangeSource == types.ChangeSourceResourceAttribute &&
+			(slices.Contains(dropped, cause) || (attribute == "GroupId" || attribute == "Arn") && slices.ContainsFunc(c.resources, stays))
+	}
+	for i := 0; i < len(c.resources); i++ {
+		r := &c.resources[i]
+		details := slices.DeleteFunc(slices.Clone(r.Details), cannotChange)
+		if len(details) == len(r.Details) {
+			continue
+		}
+		r.Details = details
+		if len(details) == 0 {
+			dropped = append(dropped, aws.ToString(r.LogicalResourceId))
+			c.resources = slices.Delete(c.resources, i, i+1)
+		}
+		i = -1 // the list is in no order, so its users may have been passed
+	}
 }
 
 func (s *Session) readChangeSet(ctx context.Context, c *changeSet) (done bool, err error) {

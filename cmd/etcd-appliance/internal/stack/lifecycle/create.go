@@ -196,5 +196,5 @@ func (s *Session) showAccess(k *stack) {
 		"Clients in %[2]s connect to %[3]s",
 		"  etcd-appliance admit app --prefix /app/ --enforce --stack %[1]s",
 		"  etcd-appliance status --stack %[1]s",
-	}, "\n"), k.name, k.parameters["ClientCidr"], k.output("Endpoint"))
+	}, "\n"), k.name, k.parameters.clients(), k.output("Endpoint"))
 }

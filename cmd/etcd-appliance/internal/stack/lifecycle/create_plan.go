@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -40,7 +39,7 @@ type creation struct {
 // plan checks everything that can be checked, and changes nothing.
 func (c *creation) plan(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		c.planParameters, c.planTags, c.checkName, c.planNetwork, c.planZone, c.planOperator, c.planSoftware, c.checkSettings,
+		c.planParameters, c.planTags, c.checkName, c.planNetwork, c.planClients, c.checkSpeed, c.planZone, c.planOperator, c.planSoftware, c.checkSettings,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -73,7 +72,7 @@ func (c *creation) planParameters(ctx context.Context) (err error) {
 		return err
 	}
 	if asked["Subnets"] == "" && asked["VpcId"] != "" && asked["VpcId"] != p["VpcId"] {
-		p["Subnets"], p["ClientCidr"] = "", ""
+		p["Subnets"], p["ClientCidr"], p[clientGroup] = "", "", ""
 	}
 	if err := c.planImage(ctx, p, asked); err != nil {
 		return err
@@ -224,7 +223,7 @@ func (c *creation) planNetwork(ctx context.Context) (err error) {
 	if zones < 3 && p.size() > 1 {
 		c.warnings = append(c.warnings, "with fewer than three availability zones, the loss of one can stop the cluster")
 	}
-	p["VpcId"], p["Subnets"], p["ClientCidr"] = c.vpc.id, strings.Join(ids, ","), cmp.Or(p["ClientCidr"], c.vpc.cidr)
+	p["VpcId"], p["Subnets"] = c.vpc.id, strings.Join(ids, ",")
 	p["ImageId"] = imageFor(p["ImageId"], c.instance.arch)
 	return c.checkDNS(ctx, c.vpc.id)
 }
@@ -301,7 +300,8 @@ func (c *creation) checkSettings(ctx context.Context) error {
 
 // described are the parameters that the fixed lines of a plan show.
 var described = []string{
-	"StackVersion", "HostedZone", "HostedZoneId", "InstanceCount", "InstanceType", "VolumeSize", "EtcdVersion", "VpcId", "Subnets", "ClientCidr",
+	"StackVersion", "HostedZone", "HostedZoneId", "InstanceCount", "InstanceType", "VolumeSize", "EtcdVersion", "VpcId", "Subnets",
+	"VolumeIops", "VolumeThroughput", "ClientCidr", "ClientCidr2", "ClientCidr3", clientGroup,
 	"ArchiveBucket", "AuthorityKeyArn", "OperatorRole", "OnQuorumLoss", "AlarmEmail", "Source", "SourceSha256",
 }
 
@@ -314,8 +314,9 @@ func (c *creation) describePlan() {
 		return "the existing " + existing
 	}
 	c.showAccount()
-	c.Show("Cluster", "%s: etcd %s on %s %s, each with a data volume of %s GiB", p["StackVersion"], p["EtcdVersion"], p["InstanceCount"], p["InstanceType"], p["VolumeSize"])
-	c.Show("Network", "%s, open to clients in %s", p["VpcId"], p["ClientCidr"])
+	gib, speed := p.volume()
+	c.Show("Cluster", "%s: etcd %s on %s %s, each with a data volume of %d GiB, %s", p["StackVersion"], p["EtcdVersion"], p["InstanceCount"], p["InstanceType"], gib, speed)
+	c.Show("Network", "%s, open to clients in %s", p["VpcId"], cmp.Or(p.clients(), "no range or group"))
 	for _, subnet := range c.subnets {
 		c.Show("", "%s in %s", *subnet.SubnetId, *subnet.AvailabilityZone)
 	}
@@ -370,9 +371,7 @@ func (p parameters) recovery() string {
 // m6i.large, 0.096 an hour, by vCPUs and memory.
 func monthlyCost(p parameters, t *instanceType, hasPublicAddress bool) float64 {
 	const hours, rootVolume, services = 730, 8, 8.4
-	var volume float64
-	_, _ = fmt.Sscan(p["VolumeSize"], &volume) // the template allows only numbers
-	instance := hours*(0.034*t.cpus+0.0035*t.gib) + 0.08*(volume+rootVolume)
+	instance := hours*(0.034*t.cpus+0.0035*t.gib) + 0.08*rootVolume + p.volumeCost()
 	if hasPublicAddress {
 		instance += hours * 0.005
 	}

@@ -16,8 +16,11 @@ var parameterFlags = []struct{ flag, parameter, usage string }{
 	{"instances", "InstanceCount", "`number` of instances: 1, 3 or 5 (3 in a new cluster)"},
 	{"instance-type", "InstanceType", "EC2 instance `type` (m6i.large in a new cluster)"},
 	{"volume-size", "VolumeSize", "size of each data volume in `GiB` (20 in a new cluster)"},
+	{"volume-iops", "VolumeIops", "`IOPS` of each data volume (3000 in a new cluster)"},
+	{"volume-throughput", "VolumeThroughput", "throughput of each data volume in `MiB/s` (125 in a new cluster)"},
 	{"etcd-version", "EtcdVersion", "`version` of etcd (3.7 in a new cluster)"},
 	{"subnets", "Subnets", "comma-separated subnet `IDs` (one in each availability zone in a new cluster)"},
+	{"client-security-group", "ClientSecurityGroup", "`ID` of the clients' security group (a new cluster then admits no address range)"},
 	{"vpc", "VpcId", ""}, // only for create
 }
 
@@ -42,6 +45,7 @@ func (r *Request) addFlags(flags *pflag.FlagSet, release string) {
 			cli.Public.Set(flags, p.flag)
 		}
 	}
+	cli.Selects.Set(flags, "client-security-group") // an unset variable would admit the whole VPC, or nobody
 	flags.StringArrayVar(&r.EtcdArgs, "etcd-arg", nil, "flag of etcd, as `--NAME[=VALUE]`; an empty value removes it; repeatable")
 	flags.StringArrayVar(&r.Env, "env", nil, "variable of the daemon, as `NAME=VALUE`; an empty value removes it; repeatable")
 	flags.StringVar(&r.Image, "image", "", "`AMI` ID, or latest for the newest Amazon Linux")

@@ -17,6 +17,8 @@ type instanceType struct {
 	name, arch string
 	cpus, gib  float64
 	zones      []string // availability zones that offer it
+
+	sustained, peak speed // of its connection to EBS; 0 if EC2 states none
 }
 
 func filter(name string, values ...string) []types.Filter {
@@ -38,6 +40,10 @@ func (s *Session) instanceType(ctx context.Context, name string) (t instanceType
 	t = instanceType{name: name, arch: "amd64", cpus: float64(aws.ToInt32(info.VCpuInfo.DefaultVCpus)), gib: float64(aws.ToInt64(info.MemoryInfo.SizeInMiB)) / 1024}
 	if slices.Contains(info.ProcessorInfo.SupportedArchitectures, types.ArchitectureTypeArm64) {
 		t.arch = "arm64"
+	}
+	if info.EbsInfo != nil && info.EbsInfo.EbsOptimizedInfo != nil {
+		ebs := info.EbsInfo.EbsOptimizedInfo
+		t.sustained, t.peak = speedOf(ebs.BaselineIops, ebs.BaselineThroughputInMBps), speedOf(ebs.MaximumIops, ebs.MaximumThroughputInMBps)
 	}
 	in := &ec2.DescribeInstanceTypeOfferingsInput{LocationType: types.LocationTypeAvailabilityZone, Filters: filter("instance-type", name)}
 	return t, pages(&in.NextToken, func() (*string, error) {

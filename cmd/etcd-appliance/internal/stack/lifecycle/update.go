@@ -64,7 +64,7 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	}
 	for _, step := range []func(context.Context) error{
 		u.planTemplate, u.planParameters, u.checkJoin, u.checkSize, u.planSoftware,
-		u.observe, u.checkVersion, u.checkSettings, u.checkSpace, u.checkClients, u.checkKey,
+		u.observe, u.checkVersion, u.checkSettings, u.checkSpace, u.checkSpeed, u.checkClients, u.checkKey,
 		u.planChanges, u.checkReadable, u.checkChanges, u.checkHealth, u.checkLosses,
 	} {
 		if err := step(ctx); err != nil {

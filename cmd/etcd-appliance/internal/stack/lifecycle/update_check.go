@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -163,31 +162,6 @@ func (u *update) checkSpace(context.Context) error {
 		return u.object("choose a larger --volume-size", "a volume of %d GiB is less than three times etcd's quota, so it can fill up", volume>>30)
 	case isTight && quota > oldQuota:
 		u.warn("a volume of %d GiB is less than three times etcd's quota, so it can fill up: add --volume-size", volume>>30)
-	}
-	return nil
-}
-
-// checkClients notices a range that locks clients out. It applies immediately, and no member would notice.
-func (u *update) checkClients(context.Context) error {
-	names := []string{"ClientCidr", "ClientCidr2", "ClientCidr3"}
-	var open []netip.Prefix
-	for _, name := range names {
-		if prefix, err := netip.ParsePrefix(u.parameters[name]); err == nil {
-			open = append(open, prefix)
-		} else if u.parameters[name] != "" && u.changed(name) {
-			return refuse("use a range such as 10.0.0.0/16", "%s cannot be %q", name, u.parameters[name])
-		}
-	}
-	for _, name := range names {
-		old, err := netip.ParsePrefix(u.stack.parameters[name])
-		covers := func(p netip.Prefix) bool { return p.Overlaps(old) && p.Bits() <= old.Bits() }
-		switch {
-		case err != nil || slices.ContainsFunc(open, covers):
-		case u.parameters[name] == "":
-			u.warn("the clients in %s lose access", old)
-		default:
-			return u.object("to add a range, set ClientCidr2 or ClientCidr3", "%s=%s locks out clients in %s", name, u.parameters[name], old)
-		}
 	}
 	return nil
 }

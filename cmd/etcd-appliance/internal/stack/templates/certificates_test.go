@@ -7,13 +7,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Only a stack that gives certificates opens the port where applications get certificates, to each of its source ranges.
+// Only a stack that gives certificates opens the port where applications get certificates, to each source of clients.
 func TestStacks_OpenCertificatePortOnDemand(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		text string
 		want int
-	}{"cloudformation": {CloudFormation(), 3}, "senza": {Senza(), 1}} {
+	}{"cloudformation": {CloudFormation(), 4}, "senza": {Senza(), 1}} {
 		_, resources, _ := strings.Cut(tt.text, "\nResources:\n")
 		resources, _, _ = strings.Cut(resources, "\nOutputs:\n")
 		var all map[string]struct {

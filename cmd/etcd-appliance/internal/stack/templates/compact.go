@@ -23,8 +23,8 @@ func statementPerLine(policy string) string {
 	return strings.NewReplacer("{ ", "{", " }", "}", "[ ", "[", " ]", "]", `, "`, `,"`).Replace(joined)
 }
 
-// narrow indents each level of YAML by one space. The lines of a block scalar keep their
-// indentation within it, because that is a part of the value.
+// narrow indents each level of YAML by one space, and a list only by its dashes. The lines of a block
+// scalar keep their indentation within it, because that is a part of the value.
 func narrow(text string) string {
 	type level struct{ from, to int }
 	var out strings.Builder
@@ -39,10 +39,13 @@ func narrow(text string) string {
 			out.WriteString(strings.Repeat(" ", first.to+column-first.from))
 		default:
 			levels = slices.DeleteFunc(levels, func(l level) bool { return l.from > column })
-			if last := levels[len(levels)-1]; last.from < column {
-				levels = append(levels, level{column, last.to + 1})
-			} else {
+			switch last := levels[len(levels)-1]; {
+			case last.from == column:
 				scalar = -1
+			case scalar < 0 && strings.HasPrefix(content, "- "):
+				levels = append(levels, level{column, last.to})
+			default:
+				levels = append(levels, level{column, last.to + 1})
 			}
 			to := levels[len(levels)-1].to
 			out.WriteString(strings.Repeat(" ", to))
@@ -100,6 +103,9 @@ func flow(n *yaml.Node) string {
 	var items []string
 	switch {
 	case n.Kind == yaml.SequenceNode:
+		if texts, variables := sharedVariables(n); len(texts) > 1 {
+			return `!Split [" ", !Sub [` + strconv.Quote(strings.Join(texts, " ")) + ", " + variables + "]]"
+		}
 		for _, item := range n.Content {
 			items = append(items, flow(item))
 		}
@@ -116,4 +122,20 @@ func flow(n *yaml.Node) string {
 		return n.Value
 	}
 	return strconv.Quote(n.Value)
+}
+
+// sharedVariables returns the texts of a list of ARNs, which have no spaces, if each is an Fn::Sub
+// that defines the same variables.
+func sharedVariables(list *yaml.Node) (texts []string, variables string) {
+	for _, item := range list.Content {
+		if item.Kind != yaml.MappingNode || item.Content[0].Value != "Fn::Sub" {
+			return nil, ""
+		}
+		arguments := item.Content[1].Content
+		if len(arguments) != 2 || !strings.HasPrefix(arguments[0].Value, "arn:") || variables != "" && variables != flow(arguments[1]) {
+			return nil, ""
+		}
+		texts, variables = append(texts, arguments[0].Value), flow(arguments[1])
+	}
+	return texts, variables
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -103,6 +104,8 @@ func (m moto) create(t *testing.T, name, template string, parameters map[string]
 // deploy creates a stack, and returns its outputs.
 func (m moto) deploy(t *testing.T, name, template string, parameters map[string]string) map[string]string {
 	t.Helper()
+	// moto takes AWS::NoValue in a list for an item, and launches no instance with it.
+	template = regexp.MustCompile(`(?m)^ *- !If \[EncryptRoot, .*, !Ref "AWS::NoValue"\]\n`).ReplaceAllString(template, "")
 	args := []string{"cloudformation", "create-stack", "--stack-name", name, "--template-body", "file://" + write(t, name+".yaml", template), "--capabilities", "CAPABILITY_IAM"}
 	if len(parameters) > 0 {
 		args = append(args, "--parameters")

@@ -147,7 +147,7 @@ func renderStack(name string, v Values, policy string, notation func(json string
 	return render(name, map[string]string{
 		"Policy": part(policy), "Alarms": stackAlarms.render(), "Architecture": architecture, "InstanceType": instanceType,
 		"Bucket": part(render("bucket.json", v.fields())), "BucketPolicy": part(render("bucket-policy.json", v.fields())),
-		"KeyPolicy": part(KeyPolicy(v)), "UserData": CloudInit(instance), "DataVolume": render("data-volume.yaml", nil),
+		"KeyPolicy": part(KeyPolicy(v)), "UserData": CloudInit(instance),
 		"ReleaseURL": v.Release.URL, "ReleaseSHA256": v.Release.SHA256, "ReleaseObject": v.Release.object(),
 	})
 }
@@ -204,7 +204,7 @@ func substituted(policy string) string {
 		if variables := restoreVariables(text); len(variables) > 0 {
 			return `{"Fn::Sub": [` + text + `, {` + strings.Join(variables, ", ") + `}]}`
 		}
-		text = strings.ReplaceAll(text, "${PeerSecurityGroup}", "${SecurityGroup.GroupId}")
+		text = strings.ReplaceAll(text, "${PeerSecurityGroup}", "${SecurityGroup}")
 		return `{"Fn::Sub": ` + text + `}`
 	})
 }

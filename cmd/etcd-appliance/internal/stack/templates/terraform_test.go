@@ -124,10 +124,10 @@ func variablesOf(t *testing.T, parameters map[string]string) map[string]any {
 		"StackVersion": "cluster_name", "HostedZone": "hosted_zone", "HostedZoneId": "hosted_zone_id", "EtcdVersion": "etcd_version", "ReplaceUnhealthyAfter": "replace_unhealthy_after",
 		"Source": "release", "SourceSha256": "release_sha256", "SourceObjectArn": "release_object_arn", "VpcId": "vpc_id", "InstanceCount": "instance_count", "OperatorRole": "operator_role",
 		"Join": "join", "RestoreFrom": "restore_from", "AlarmEmail": "alarm_email", "MetricsCidr": "metrics_cidr", "OnQuorumLoss": "on_quorum_loss",
-		"AuthorityKeyArn": "authority_key_arn",
+		"AuthorityKeyArn": "authority_key_arn", "VolumeIops": "volume_iops", "VolumeThroughput": "volume_throughput",
 	}
 	variables := map[string]any{}
-	var clients []string
+	clients := []string{}
 	for key, value := range parameters {
 		switch key {
 		case "Subnets":
@@ -135,7 +135,9 @@ func variablesOf(t *testing.T, parameters map[string]string) map[string]any {
 		case "ActiveRegions":
 			variables["active_regions"] = strings.Split(value, ",")
 		case "ClientCidr", "ClientCidr2", "ClientCidr3":
-			clients = append(clients, value)
+			clients = append(clients, strings.Fields(value)...)
+		case "ClientSecurityGroup":
+			variables["client_security_groups"] = map[string]string{"app": value}
 		case "Settings":
 			name, text, _ := strings.Cut(value, "=")
 			variables["settings"] = map[string]string{name: text}
@@ -171,20 +173,33 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 		"zone and archive exist, and the cluster spans regions": {
 			"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "my-backups", "ActiveRegions": "eu-central-1,eu-west-1", "InstanceCount": "5", "ClientCidr2": "10.1.0.0/16", "Tls": "off",
 		},
-		"no certificates for roles": {"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "none", "RoleCertificates": "off"},
-		"no archive":                {"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "none", "InstanceCount": "1", "Tls": "off", "Join": "10.0.0.5,10.0.0.6"},
+		"a fast volume, and only a security group": {
+			"ArchiveBucket": "none", "LoadBalancer": "on", "ClientSecurityGroup": "new", "VolumeIops": "8000", "VolumeThroughput": "250",
+			"OperatorRole": "arn:aws:iam::123456789012:role/operator",
+		},
+		"no archive": {"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "none", "InstanceCount": "1", "Tls": "off", "Join": "10.0.0.5,10.0.0.6"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			parameters["StackVersion"], parameters["HostedZone"], parameters["ClientCidr"] = "releaseetcd", "elephant.example.org", "10.0.0.0/16"
 			parameters["Source"], parameters["SourceSha256"] = cmp.Or(parameters["Source"], fullValues.Source), fullValues.SHA256
+			if parameters["ClientSecurityGroup"] != "" {
+				parameters["ClientCidr"] = ""
+			}
 			module := startMoto(t)
 			module.addNetwork(t, parameters)
 			tf := newTerraform(t, module.url, variablesOf(t, parameters))
 			got := module.resources(t, tf.apply(t))
 			tf.checkGroup(t)
 			tf.checkExpiry(t)
-			tf.checkRefusesNewName(t)
+			tf.checkRefuses(t, `cluster_name = "other"`, "A new cluster_name")
+			if parameters["ClientSecurityGroup"] != "" {
+				tf.checkRefuses(t, "volume_iops = 16000\nvolume_throughput = 2000", "volume_size to 32", "The instance type cannot")
+				tf.checkRefuses(t, "volume_iops = 3000\nvolume_throughput = 751\n"+`client_security_groups = { app = "sg-0123" }`, "volume_iops to 3004", "no matching EC2 Security Group")
+				if want := `[[[2379,2379,[],["CLIENTS"]]]]`; got["balancer rules"] != want || !strings.Contains(got["rules"], `[2382,2382,[],["CLIENTS"]]`) {
+					t.Errorf("the load balancer admits %s, and the members %s", got["balancer rules"], got["rules"])
+				}
+			}
 
 			stack := startMoto(t)
 			stack.addNetwork(t, parameters)
@@ -199,7 +214,7 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 	}
 }
 
-// addNetwork adds the VPC and a subnet to the parameters.
+// addNetwork adds the VPC and a subnet to the parameters, and creates the clients' group if they have one.
 func (m moto) addNetwork(t *testing.T, parameters map[string]string) {
 	t.Helper()
 	var network struct {
@@ -207,6 +222,11 @@ func (m moto) addNetwork(t *testing.T, parameters map[string]string) {
 	}
 	m.call(t, &network, "ec2", "describe-subnets")
 	parameters["VpcId"], parameters["Subnets"] = network.Subnets[0].VpcId, network.Subnets[0].SubnetId
+	if parameters["ClientSecurityGroup"] != "" {
+		var group struct{ GroupId string }
+		m.call(t, &group, "ec2", "create-security-group", "--group-name", "app", "--description", "clients", "--vpc-id", parameters["VpcId"])
+		parameters["ClientSecurityGroup"] = group.GroupId
+	}
 }
 
 // resources describes all resources, with placeholders for the IDs that AWS chooses.
@@ -226,10 +246,14 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 		ids = append(ids, b.Name, "BUCKET")
 	}
 
-	var balancers []string
-	m.call(t, &balancers, "ec2", "describe-security-groups", "--query", "SecurityGroups[?starts_with(Description,`load balancer`)].GroupId")
-	for _, id := range balancers {
-		ids = append(ids, id, "BALANCER")
+	var groups []struct{ GroupId, Description string }
+	m.call(t, &groups, "ec2", "describe-security-groups", "--query", "SecurityGroups")
+	for _, g := range groups {
+		if strings.HasPrefix(g.Description, "load balancer") {
+			ids = append(ids, g.GroupId, "BALANCER")
+		} else if g.Description == "clients" {
+			ids = append(ids, g.GroupId, "CLIENTS")
+		}
 	}
 
 	var policy struct{ Statement []any }
@@ -264,8 +288,9 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 		"balancer": {"elbv2", "describe-load-balancers", "--query", "LoadBalancers[].[Scheme,length(SecurityGroups)]"},
 		"targets": {"elbv2", "describe-target-groups", "--query", "TargetGroups[].[Protocol,Port,HealthCheckProtocol,HealthCheckPort," +
 			"HealthCheckIntervalSeconds,HealthCheckTimeoutSeconds,HealthyThresholdCount,UnhealthyThresholdCount]"},
-		"rules":   {"ec2", "describe-security-groups", "--group-ids", all["output securitygroupid"], "--query", "SecurityGroups[0].[sort_by(sort_by(IpPermissions,&FromPort),&ToPort)[].[FromPort,ToPort,sort(IpRanges[].CidrIp),UserIdGroupPairs[].GroupId],IpPermissionsEgress]"},
-		"aliases": {"kms", "list-aliases", "--query", "Aliases[?starts_with(AliasName,`alias/etcd`)].AliasName"},
+		"rules":          {"ec2", "describe-security-groups", "--group-ids", all["output securitygroupid"], "--query", "SecurityGroups[0].[sort_by(sort_by(IpPermissions,&FromPort),&ToPort)[].[FromPort,ToPort,sort(IpRanges[].CidrIp),UserIdGroupPairs[].GroupId],IpPermissionsEgress]"},
+		"balancer rules": {"ec2", "describe-security-groups", "--query", "SecurityGroups[?starts_with(Description,`load balancer`)].IpPermissions[*].[FromPort,ToPort,sort(IpRanges[].CidrIp),UserIdGroupPairs[].GroupId]"},
+		"aliases":        {"kms", "list-aliases", "--query", "Aliases[?starts_with(AliasName,`alias/etcd`)].AliasName"},
 	} {
 		var out any
 		m.call(t, &out, args...)
@@ -284,7 +309,7 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 		all["key policy"] = marshal(t, out.Policy)
 	}
 	for what, text := range all {
-		all[what] = strings.NewReplacer(ids...).Replace(text)
+		all[what] = strings.ReplaceAll(strings.NewReplacer(ids...).Replace(text), `"CLIENTS","BALANCER"`, `"BALANCER","CLIENTS"`) // in any order
 	}
 	return all
 }
@@ -341,13 +366,17 @@ func (tf *terraform) checkGroup(t *testing.T) {
 	}
 }
 
-func (tf *terraform) checkRefusesNewName(t *testing.T) {
+// checkRefuses checks the errors of a plan with other variables.
+func (tf *terraform) checkRefuses(t *testing.T, variables string, want ...string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(tf.dir, "override.tf"), []byte(`module "etcd" { cluster_name = "other" }`), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(tf.dir, "override.tf"), []byte("module \"etcd\" {\n"+variables+"\n}\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, out := tf.run(t, "plan", "-input=false", "-refresh=false"); code == 0 || !strings.Contains(out, "A new cluster_name") {
-		t.Errorf("the plan with a new name exits with %d:\n%s", code, out)
+	code, out := tf.run(t, "plan", "-input=false", "-refresh=false")
+	for _, text := range want {
+		if code == 0 || !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+			t.Errorf("the plan with %s exits with %d, want %q:\n%s", variables, code, text, out)
+		}
 	}
 }
 

@@ -7,9 +7,9 @@ Metadata:
       - Label: {default: Cluster}
         Parameters: [StackVersion, HostedZone, HostedZoneId, InstanceCount, EtcdVersion, EtcdVersionPrev, Join, OnQuorumLoss]
       - Label: {default: Software and instances}
-        Parameters: [Source, SourceSha256, SourceObjectArn, ImageId, Ami, InstanceType, VolumeSize, KmsKeyArn, ReplaceUnhealthyAfter]
+        Parameters: [Source, SourceSha256, SourceObjectArn, ImageId, Ami, InstanceType, VolumeSize, VolumeIops, VolumeThroughput, KmsKeyArn, ReplaceUnhealthyAfter]
       - Label: {default: Network}
-        Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, Tls, AuthorityKeyArn, OperatorRole, RoleCertificates, LoadBalancer]
+        Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, ClientSecurityGroup, Tls, AuthorityKeyArn, OperatorRole, RoleCertificates, LoadBalancer]
       - Label: {default: Archive}
         Parameters: [ArchiveBucket, RestoreFrom]
       - Label: {default: Alarms and logs}
@@ -23,11 +23,11 @@ Parameters:
   StackVersion:
     Type: String
     AllowedPattern: "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
-    Description: Name of the cluster and first label of its DNS names, such as prod. It is no version, and cannot be changed
+    Description: Name of the cluster and first label of its DNS names, such as prod. It cannot be changed
   HostedZone:
     Type: String
     AllowedPattern: "[a-z0-9_-]+(\\.[a-z0-9_-]+)*"
-    Description: Name of the private hosted zone in lower case, without the final dot, such as etcd.internal
+    Description: Private hosted zone in lower case, without the final dot, such as etcd.internal
   HostedZoneId:
     Type: String
     Default: ""
@@ -37,7 +37,7 @@ Parameters:
     Type: String
     Default: "3"
     AllowedValues: ["1", "3", "5"]
-    Description: Number of instances, each with one member
+    Description: Number of members
   EtcdVersion:
     Type: String
     Default: "3.7"
@@ -47,7 +47,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "([0-9]+\\.[0-9]+)?"
-    Description: For stacks of the predecessor. Has no effect, but must be older than EtcdVersion if set
+    Description: Unused. If set, it must be older than EtcdVersion
   OnQuorumLoss:
     Type: String
     Default: wait
@@ -66,7 +66,7 @@ Parameters:
     Default: "<% ReleaseSHA256 %>"
 <% end %>
     AllowedPattern: "[0-9a-f]{64}|none"
-    Description: SHA-256 checksum of the archive, from SHA256SUMS. Set to none for a container image, whose name can include a digest
+    Description: SHA-256 checksum of the archive, from SHA256SUMS, or none for a container image
   SourceObjectArn:
     Type: String
     Default: "<% ReleaseObject %>"
@@ -89,16 +89,28 @@ Parameters:
     MinValue: 1
     MaxValue: 16384
     Description: Size of the etcd data volume in GiB. Use at least three times the etcd quota
+  VolumeIops:
+    Type: Number
+    Default: 3000
+    MinValue: 3000
+    MaxValue: 80000
+    Description: IOPS of the data volume, at most 500 for each GiB
+  VolumeThroughput:
+    Type: Number
+    Default: 125
+    MinValue: 125
+    MaxValue: 2000
+    Description: Throughput of the data volume in MiB/s, at most a quarter of VolumeIops
   KmsKeyArn:
     Type: String
     Default: ""
     AllowedPattern: "(arn:.+)?"
-    Description: "KMS key for the data volume instead of the default. No instance starts unless AWSServiceRoleForAutoScaling may use it: docs/install.md#the-data-volume"
+    Description: "KMS key for the data volume. No instance starts unless AWSServiceRoleForAutoScaling may use it: docs/instance.md#the-data-volume"
   ReplaceUnhealthyAfter:
     Type: String
     Default: ""
     AllowedPattern: "([1-9][0-9]*[mh])?"
-    Description: Replace an instance whose member is unhealthy for this long, such as 15m. If empty, instances are not replaced
+    Description: Replace an instance whose member is unhealthy for this long, such as 15m. If empty, never
   VpcId:
     Type: AWS::EC2::VPC::Id
     Description: VPC of the instances, with enableDnsSupport and enableDnsHostnames
@@ -107,18 +119,23 @@ Parameters:
     Description: One subnet in each availability zone, with IPv4 addresses
   ClientCidr:
     Type: String
-    AllowedPattern: "[0-9.]+/[0-9]{1,2}"
-    Description: Source range allowed to reach port 2379, such as 10.0.0.0/16
+    AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
+    Description: Source range of the clients, such as 10.0.0.0/16. Empty admits none
   ClientCidr2:
     Type: String
     Default: ""
     AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
-    Description: Second source range (optional)
+    Description: Second source range
   ClientCidr3:
     Type: String
     Default: ""
     AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
-    Description: Third source range (optional)
+    Description: Third source range
+  ClientSecurityGroup:
+    Type: String
+    Default: ""
+    AllowedPattern: "(sg-[0-9a-f]+)?"
+    Description: ID of a security group of clients, in this VPC or a peered one
   Tls:
     Type: String
     Default: "on"
@@ -153,7 +170,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "(none|s3://[a-z0-9][a-z0-9.-]{2,62}/[A-Za-z0-9._-]+/?)?"
-    Description: Archive from which a new cluster starts, such as s3://my-backups/releaseetcd. With none it starts empty, even if its archive has data
+    Description: Archive from which a new cluster starts, such as s3://backups/prod. With none it starts empty, even if its archive has data
   Join:
     Type: String
     Default: ""
@@ -163,7 +180,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "([a-z0-9-]+(,[a-z0-9-]+)+)?"
-    Description: All regions of a cluster in several regions, such as eu-central-1,eu-west-1. Create a stack with this name in each
+    Description: All regions of the cluster, such as eu-central-1,eu-west-1. Create this stack in each
   AlarmEmail:
     Type: String
     Default: ""
@@ -183,7 +200,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
-    Description: Source range of Prometheus, allowed to read metrics and status on port 2381
+    Description: Source range that may read metrics and status on port 2381
   WaitForCluster:
     Type: String
     Default: "on"
@@ -198,7 +215,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "(arn:.+)?"
-    Description: ARN of the permissions boundary of the instance role
+    Description: ARN of the instance role's permissions boundary
   ManagedPolicies:
     Type: String
     Default: ""
@@ -208,12 +225,12 @@ Parameters:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
-    Description: Let operators log in to the instances with Session Manager
+    Description: Let operators log in with Session Manager
   RootDevice:
     Type: String
     Default: ""
     AllowedPattern: "(/dev/[a-z0-9]+)?"
-    Description: Root device of the image, to encrypt that volume. It is /dev/xvda for Amazon Linux and Debian, and /dev/sda1 for Ubuntu
+    Description: Root device to encrypt, /dev/xvda for Amazon Linux and Debian, or /dev/sda1 for Ubuntu
   VolumeTag:
     Type: String
     Default: ""
@@ -236,21 +253,15 @@ Parameters:
     Description: Set to on, after the creation, so that the group cannot be deleted
 
 Rules:
-  # Each region would create a bucket of its own, with a part of the changes.
-  OneArchive:
+  SeveralRegions:
     RuleCondition: !Not [!Equals [!Ref ActiveRegions, ""]]
     Assertions:
+      # Each region would create a bucket of its own, with a part of the changes.
       - Assert: !Not [!Equals [!Ref ArchiveBucket, ""]]
         AssertDescription: A cluster in several regions needs an existing ArchiveBucket, the same in every region, or none
-  # The members of each region would trust another key.
-  OneAuthority:
-    RuleCondition: !Not [!Equals [!Ref ActiveRegions, ""]]
-    Assertions:
+      # The members of each region would trust another key.
       - Assert: !Equals [!Ref Tls, "off"]
         AssertDescription: This template cannot encrypt a cluster in several regions. Set Tls to off
-  OneBalancer:
-    RuleCondition: !Not [!Equals [!Ref ActiveRegions, ""]]
-    Assertions:
       - Assert: !Equals [!Ref LoadBalancer, "off"]
         AssertDescription: A load balancer covers only one region. Set LoadBalancer to off
   RestoreNeedsArchive:
@@ -258,6 +269,11 @@ Rules:
     Assertions:
       - Assert: !Equals [!Ref RestoreFrom, ""]
         AssertDescription: RestoreFrom needs an archive. Leave ArchiveBucket empty, or name a bucket
+  JoinNeedsCidr:
+    RuleCondition: !Equals [!Ref ClientCidr, ""]
+    Assertions:
+      - Assert: !Equals [!Ref Join, ""]
+        AssertDescription: Set ClientCidr to the range of the members in Join
   AlarmsNeedCloudWatch:
     RuleCondition: !Equals [!Ref CloudWatch, "off"]
     Assertions:
@@ -279,7 +295,7 @@ Conditions:
   MakeBucket: !Equals [!Ref ArchiveBucket, ""]
   HasArchive: !Not [!Equals [!Ref ArchiveBucket, none]]
   Restores: !Not [!Or [!Equals [!Ref RestoreFrom, ""], !Equals [!Ref RestoreFrom, none]]]
-  StartsEmpty: !And [!Or [!Equals [!Ref RestoreFrom, ""], !Equals [!Ref RestoreFrom, none]], !Or [!Equals [!Ref ArchiveBucket, ""], !Equals [!Ref ArchiveBucket, none]]]
+  StartsEmpty: !And [!Not [{Condition: Restores}], !Or [{Condition: MakeBucket}, !Not [{Condition: HasArchive}]]]
   Joins: !Not [!Equals [!Ref Join, ""]]
   HasOperator: !Not [!Equals [!Ref OperatorRole, ""]]
   OwnImage: !Not [!Equals [!Ref Ami, ""]]
@@ -288,15 +304,23 @@ Conditions:
   ReplaceUnhealthy: !Not [!Equals [!Ref ReplaceUnhealthyAfter, ""]]
   Recover: !Equals [!Ref OnQuorumLoss, recover]
   SpansRegions: !Not [!Equals [!Ref ActiveRegions, ""]]
+  # The defaults set no property, because another launch template replaces every instance.
+  MoreIops: !Not [!Equals [!Ref VolumeIops, 3000]]
+  MoreThroughput: !Not [!Equals [!Ref VolumeThroughput, 125]]
+  FirstCidr: !Not [!Equals [!Ref ClientCidr, ""]]
   SecondCidr: !Not [!Equals [!Ref ClientCidr2, ""]]
   ThirdCidr: !Not [!Equals [!Ref ClientCidr3, ""]]
+  ByGroup: !Not [!Equals [!Ref ClientSecurityGroup, ""]]
   UseTls: !Equals [!Ref Tls, "on"]
   GiveCertificates: !And [{Condition: UseTls}, !Equals [!Ref RoleCertificates, "on"]]
+  GiveFirstCidr: !And [{Condition: GiveCertificates}, {Condition: FirstCidr}]
   GiveSecondCidr: !And [{Condition: GiveCertificates}, {Condition: SecondCidr}]
   GiveThirdCidr: !And [{Condition: GiveCertificates}, {Condition: ThirdCidr}]
+  GiveGroup: !And [{Condition: GiveCertificates}, {Condition: ByGroup}]
   Balance: !Equals [!Ref LoadBalancer, "on"]
   BalanceSecond: !And [{Condition: Balance}, {Condition: SecondCidr}]
   BalanceThird: !And [{Condition: Balance}, {Condition: ThirdCidr}]
+  BalanceGroup: !And [{Condition: Balance}, {Condition: ByGroup}]
   MakeAuthority: !And [!Equals [!Ref Tls, "on"], !Equals [!Ref AuthorityKeyArn, ""]]
   SourceInS3: !Equals [!Select [0, !Split ["://", !Ref Source]], s3]
   Monitor: !Equals [!Ref CloudWatch, "on"]
@@ -363,6 +387,8 @@ Resources:
       PolicyDocument:
         <% BucketPolicy %>
 
+  # A new ClientCidr modifies this group. A change set then marks each user of its GetAtt as modified
+  # too, but not those of its Ref. The older rules keep GetAtt: a new GroupId could replace them.
   SecurityGroup:
     Type: AWS::EC2::SecurityGroup
     DependsOn: [StackVersionMustNotChange]
@@ -375,7 +401,7 @@ Resources:
         - Joins
         - - {IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr, Description: clients}
           - {IpProtocol: tcp, FromPort: 2380, ToPort: 2380, CidrIp: !Ref ClientCidr, Description: external members}
-        - - {IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr, Description: clients}
+        - !If [FirstCidr, [{IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr, Description: clients}], []]
   SecondClients:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: SecondCidr
@@ -384,9 +410,13 @@ Resources:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: ThirdCidr
     Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr3, Description: clients}
+  GroupClients:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: ByGroup
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, SourceSecurityGroupId: !Ref ClientSecurityGroup, Description: clients}
   Applications:
     Type: AWS::EC2::SecurityGroupIngress
-    Condition: GiveCertificates
+    Condition: GiveFirstCidr
     Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2382, ToPort: 2382, CidrIp: !Ref ClientCidr, Description: certificates}
   SecondApplications:
     Type: AWS::EC2::SecurityGroupIngress
@@ -396,6 +426,10 @@ Resources:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: GiveThirdCidr
     Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2382, ToPort: 2382, CidrIp: !Ref ClientCidr3, Description: certificates}
+  GroupApplications:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: GiveGroup
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2382, ToPort: 2382, SourceSecurityGroupId: !Ref ClientSecurityGroup, Description: certificates}
   Prometheus:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: Scrape
@@ -417,8 +451,7 @@ Resources:
     Properties:
       GroupDescription: !Sub load balancer of the etcd cluster ${StackVersion}
       VpcId: !Ref VpcId
-      SecurityGroupIngress:
-        - {IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr}
+      SecurityGroupIngress: !If [FirstCidr, [{IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr}], []]
   SecondBalanced:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: BalanceSecond
@@ -427,6 +460,10 @@ Resources:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: BalanceThird
     Properties: {GroupId: !GetAtt BalancerSecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr3}
+  GroupBalanced:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: BalanceGroup
+    Properties: {GroupId: !Ref BalancerSecurityGroup, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, SourceSecurityGroupId: !Ref ClientSecurityGroup}
   BalancedClients:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: Balance
@@ -442,7 +479,7 @@ Resources:
       Type: network
       Scheme: internal
       Subnets: !Ref Subnets
-      SecurityGroups: [!GetAtt BalancerSecurityGroup.GroupId]
+      SecurityGroups: [!Ref BalancerSecurityGroup]
       # A zone usually has only one member.
       LoadBalancerAttributes: [{Key: load_balancing.cross_zone.enabled, Value: "true"}]
   Targets:
@@ -524,8 +561,9 @@ Resources:
   AuthorityAlias:
     Type: AWS::KMS::Alias
     Condition: UseTls
+    # The empty default is not used.
     Metadata:
-      cfn-lint: {config: {ignore_checks: [W1030]}} # the empty default is not used
+      cfn-lint: {config: {ignore_checks: [W1030]}}
     Properties:
       AliasName: !Sub alias/etcd-${StackVersion}
       TargetKeyId: !If [MakeAuthority, !Ref Authority, !Ref AuthorityKeyArn]
@@ -537,19 +575,17 @@ Resources:
         ImageId: !If [OwnImage, !Ref Ami, !Ref ImageId]
         InstanceType: !Ref InstanceType
         IamInstanceProfile: {Arn: !GetAtt InstanceProfile.Arn}
-        SecurityGroupIds: [!GetAtt SecurityGroup.GroupId]
+        SecurityGroupIds: [!Ref SecurityGroup]
         # Version 1 of the metadata service is never used. One hop is enough for
         # the container too, because it uses the network of the host.
         MetadataOptions:
           HttpEndpoint: enabled
           HttpTokens: required
           HttpPutResponseHopLimit: 1
-        # moto, with which the stack is tested, takes AWS::NoValue in a list for an item.
-        BlockDeviceMappings: !If
-          - EncryptRoot
-          - - <% DataVolume %>
-            - {DeviceName: !Ref RootDevice, Ebs: {Encrypted: true, KmsKeyId: !If [OwnKey, !Ref KmsKeyArn, !Ref "AWS::NoValue"]}}
-          - - <% DataVolume %>
+        BlockDeviceMappings:
+          - DeviceName: /dev/sdf
+            Ebs: {VolumeType: gp3, VolumeSize: !Ref VolumeSize, Iops: !If [MoreIops, !Ref VolumeIops, !Ref "AWS::NoValue"], Throughput: !If [MoreThroughput, !Ref VolumeThroughput, !Ref "AWS::NoValue"], DeleteOnTermination: true, Encrypted: true, KmsKeyId: !If [OwnKey, !Ref KmsKeyArn, !Ref "AWS::NoValue"]}
+          - !If [EncryptRoot, {DeviceName: !Ref RootDevice, Ebs: {Encrypted: true, KmsKeyId: !If [OwnKey, !Ref KmsKeyArn, !Ref "AWS::NoValue"]}}, !Ref "AWS::NoValue"]
         # The tags of a stack reach its instances, but not their volumes.
         TagSpecifications: !If
           - HasTag
@@ -573,12 +609,13 @@ Resources:
             # The wait follows a proof that is final, so it only has to outlast stale facts.
             Recovery: !If [Recover, "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n      ETCD_APPLIANCE_RECOVER_AFTER=15s\n      ", ""]
             MoreSettings: !Join ["\n      ", !Split [";", !Ref Settings]]
-            PeerSecurityGroup: !If [SpansRegions, !GetAtt SecurityGroup.GroupId, ""]
+            PeerSecurityGroup: !If [SpansRegions, !Ref SecurityGroup, ""]
             Archive: !If [MakeBucket, !Sub "s3://${Bucket}/${StackVersion}", !If [HasArchive, !Sub "s3://${ArchiveBucket}/${StackVersion}", ""]]
 
   Group:
     Type: AWS::AutoScaling::AutoScalingGroup
-    DependsOn: [AmongMembers] # until the last instance has left
+    # The rule must stay until the last instance has left.
+    DependsOn: [AmongMembers]
     # For the one update that both adds the guard above and changes the name.
     UpdateReplacePolicy: Retain
     DeletionPolicy: Delete
@@ -667,6 +704,6 @@ Outputs:
   GroupName:
     Value: !Ref Group
   SecurityGroupId:
-    Value: !GetAtt SecurityGroup.GroupId
+    Value: !Ref SecurityGroup
   RoleArn:
     Value: !GetAtt Role.Arn

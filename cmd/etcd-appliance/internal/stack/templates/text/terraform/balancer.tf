@@ -6,10 +6,11 @@ resource "aws_security_group" "balancer" {
   vpc_id      = var.vpc_id
 
   ingress {
-    protocol    = "tcp"
-    from_port   = 2379
-    to_port     = 2379
-    cidr_blocks = var.client_cidrs
+    protocol        = "tcp"
+    from_port       = 2379
+    to_port         = 2379
+    cidr_blocks     = var.client_cidrs
+    security_groups = values(var.client_security_groups)
   }
 
   egress {

@@ -17,6 +17,17 @@ data "aws_ssm_parameter" "image" {
   name  = var.image_id
 }
 
+data "aws_ec2_instance_type" "cluster" {
+  count         = local.iops > 3000 || local.throughput > 125 ? 1 : 0
+  instance_type = var.instance_type
+}
+
+# This fails the plan if a group does not exist.
+data "aws_security_group" "clients" {
+  for_each = var.client_security_groups
+  id       = each.value
+}
+
 locals {
   account   = data.aws_caller_identity.current.account_id
   partition = data.aws_partition.current.partition
@@ -35,6 +46,10 @@ locals {
   authority_key       = var.tls ? aws_kms_alias.authority[0].name : ""
   gives_certificates  = var.tls && var.role_certificates
   peer_security_group = local.spans_regions ? aws_security_group.cluster.id : ""
+
+  # The variables default to null, because another launch template replaces every instance.
+  iops       = coalesce(var.volume_iops, 3000)
+  throughput = coalesce(var.volume_throughput, 125)
 
   # The default adds no line, because other user data replaces every instance.
   recovery = var.on_quorum_loss == "recover" ? "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\nETCD_APPLIANCE_RECOVER_AFTER=15s\n" : ""
@@ -194,6 +209,13 @@ resource "aws_vpc_security_group_ingress_rule" "external" {
   from_port         = 2380
   to_port           = 2380
   cidr_ipv4         = var.client_cidrs[0]
+
+  lifecycle {
+    precondition {
+      condition     = length(var.client_cidrs) > 0
+      error_message = "Set the first of client_cidrs to the range of the members in join."
+    }
+  }
 }
 
 resource "aws_vpc_security_group_ingress_rule" "certificates" {
@@ -204,6 +226,28 @@ resource "aws_vpc_security_group_ingress_rule" "certificates" {
   from_port         = 2382
   to_port           = 2382
   cidr_ipv4         = each.value
+}
+
+# The keys are names, because Terraform must know them when it plans, and may not know the ID of a
+# group that it is about to create.
+resource "aws_vpc_security_group_ingress_rule" "client_groups" {
+  for_each                     = var.client_security_groups
+  security_group_id            = aws_security_group.cluster.id
+  description                  = "clients"
+  ip_protocol                  = "tcp"
+  from_port                    = 2379
+  to_port                      = 2379
+  referenced_security_group_id = each.value
+}
+
+resource "aws_vpc_security_group_ingress_rule" "certificate_groups" {
+  for_each                     = local.gives_certificates ? var.client_security_groups : {}
+  security_group_id            = aws_security_group.cluster.id
+  description                  = "certificates"
+  ip_protocol                  = "tcp"
+  from_port                    = 2382
+  to_port                      = 2382
+  referenced_security_group_id = each.value
 }
 
 resource "aws_vpc_security_group_ingress_rule" "members" {
@@ -340,6 +384,8 @@ resource "aws_launch_template" "cluster" {
     ebs {
       volume_type           = "gp3"
       volume_size           = var.volume_size
+      iops                  = var.volume_iops
+      throughput            = var.volume_throughput
       encrypted             = true
       kms_key_id            = var.kms_key_arn
       delete_on_termination = true
@@ -372,6 +418,20 @@ resource "aws_launch_template" "cluster" {
   )
 
   lifecycle {
+    precondition {
+      condition     = local.iops <= max(3000, 500 * var.volume_size)
+      error_message = "A gp3 volume has at most 500 IOPS for each GiB. Set volume_size to ${ceil(local.iops / 500)} or more."
+    }
+    precondition {
+      condition     = 4 * local.throughput <= local.iops
+      error_message = "A gp3 volume needs 4 IOPS for each MiB/s. Set volume_iops to ${4 * local.throughput} or more."
+    }
+    precondition {
+      condition = alltrue([for t in data.aws_ec2_instance_type.cluster : coalesce(t.ebs_performance_maximum_iops, 0) == 0 ? true : (
+        local.iops <= max(3000, t.ebs_performance_maximum_iops) && local.throughput <= max(125, t.ebs_performance_maximum_throughput / 1.048576)
+      )])
+      error_message = "The instance type cannot use that much of a volume. Choose a larger instance_type, or lower volume_iops and volume_throughput."
+    }
     precondition {
       condition     = var.create_hosted_zone == (var.hosted_zone_id == "")
       error_message = "Set either create_hosted_zone to false and hosted_zone_id to the ID of the zone, or neither."

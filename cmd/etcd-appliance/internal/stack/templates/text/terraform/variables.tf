@@ -104,6 +104,26 @@ variable "volume_size" {
   description = "Size of the etcd data volume in GiB. Use at least three times the etcd quota"
 }
 
+variable "volume_iops" {
+  type        = number
+  default     = null
+  description = "IOPS of the data volume, at most 500 for each GiB. If null, the last value that was set, or 3000"
+  validation {
+    condition     = var.volume_iops == null ? true : var.volume_iops >= 3000 && var.volume_iops <= 80000 && var.volume_iops % 1 == 0
+    error_message = "Use a whole number from 3000 to 80000."
+  }
+}
+
+variable "volume_throughput" {
+  type        = number
+  default     = null
+  description = "Throughput of the data volume in MiB/s, at most a quarter of volume_iops. If null, the last value that was set, or 125"
+  validation {
+    condition     = var.volume_throughput == null ? true : var.volume_throughput >= 125 && var.volume_throughput <= 2000 && var.volume_throughput % 1 == 0
+    error_message = "Use a whole number from 125 to 2000."
+  }
+}
+
 variable "kms_key_arn" {
   type        = string
   default     = null
@@ -144,7 +164,18 @@ variable "subnet_ids" {
 
 variable "client_cidrs" {
   type        = list(string)
-  description = "Source ranges allowed to reach port 2379, such as 10.0.0.0/16"
+  description = "Source ranges of the clients, such as 10.0.0.0/16. Set to [] to admit only client_security_groups"
+}
+
+variable "client_security_groups" {
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  description = "IDs of the clients' security groups, in this VPC or a peered one, each under a name of your choice"
+  validation {
+    condition     = alltrue([for id in values(var.client_security_groups) : can(regex("^sg-[0-9a-f]+$", id))])
+    error_message = "Use IDs such as { app = \"sg-0123456789abcdef0\" }."
+  }
 }
 
 variable "tls" {

@@ -1,1 +1,0 @@
-{DeviceName: /dev/sdf, Ebs: {VolumeType: gp3, VolumeSize: !Ref VolumeSize, DeleteOnTermination: true, Encrypted: true, KmsKeyId: !If [OwnKey, !Ref KmsKeyArn, !Ref "AWS::NoValue"]}}
