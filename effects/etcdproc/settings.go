@@ -148,7 +148,7 @@ func (s *Supervisor) refuse(why string) {
 // refusal returns why etcd does not take the settings of the operator, in its own words; empty if it does. The server checks them before it reads its data
 // directory, which is none here, and then ends. It opens no port before that.
 func refusal(o *Options, exe string, minor states.MinorVersion) string {
-	if why := cmp.Or(o.portInUse(), Harm(Settings(o.ExtraArgs, o.PassEnv))); why != "" {
+	if why := cmp.Or(o.portInUse(), o.Harm(), o.missingList()); why != "" {
 		return why
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), versionTimeout)

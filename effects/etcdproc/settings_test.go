@@ -35,6 +35,7 @@ func TestNewSettings_Refused(t *testing.T) {
 	for setting, want := range map[string]string{
 		"--quota-backend-bytes=8":                                 "would raise the alarm NOSPACE",
 		"--quota-backend-bytes=lots":                              `invalid value "lots" for flag -quota-backend-bytes`,
+		"--client-crl-file=/no/such.crl":                          "would reject every connection",
 		"--no-such-flag=1":                                        "flag provided but not defined: -no-such-flag",
 		"--auto-compaction-mode=never":                            "unknown auto-compaction-mode",
 		"--listen-metrics-urls=http://0.0.0.0:2381":               "port 2381 is that of --status-address",
@@ -72,6 +73,23 @@ func TestNewSettings_Refused(t *testing.T) {
 				t.Errorf("refused: %q, runs with %q", got, commandLine(m.Inspect().PID))
 			}
 		})
+	}
+}
+
+// An earlier release has accepted the setting, and the member must keep restarting with it.
+func TestServedSettings_AreKeptAlthoughTheyHarm(t *testing.T) {
+	t.Parallel()
+	const setting = "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
+	m := served(t, setting)
+	must(t, m.Stop())
+	m.ended(states.ExitStopped)
+	must(t, m.Close())
+	m.o.HasAuthority = true
+	m.open()
+	m.restart(v37)
+	m.waitServing()
+	if m.o.Harm() == "" || !m.runsWith(setting) {
+		t.Errorf("harm: %q, runs with %q", m.o.Harm(), commandLine(m.Inspect().PID))
 	}
 }
 

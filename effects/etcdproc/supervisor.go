@@ -36,6 +36,7 @@ type Options struct {
 	ArgsFrom             string         // where the operator has set them, such as the line of a file
 	Clients, Peers       tlsfiles.Files // for TLS with clients and with peers; empty: no TLS. Peers always need certificates
 	ClientCertAuth       bool           // clients need certificates too
+	HasAuthority         bool           // the certificates come from the CA key
 	PassEnv              bool           // pass ETCD_* variables to etcd, except those that its flags set
 
 	Listens map[string]string // addresses at which the daemon itself listens, by the name of their setting

@@ -66,6 +66,9 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 			return cli.UsageError(err)
 		}
 	}
+	if harm := board.Rules.Harm; harm != "" { // a report would block the update that corrects it
+		log.Warn().Str("reason", harm).Msg("no new member can join with these settings")
+	}
 	board.Rules.Quota = rules(&c).Quota // it depends on the volume, which may not have been mounted before
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
@@ -168,6 +171,7 @@ func rules(c *config.Config) states.Config {
 	if c.OnQuorumLoss == config.RecoverOnQuorumLoss {
 		recoverAfter = c.RecoverAfter
 	}
+	server := etcdproc.Options{ExtraArgs: c.EtcdArgs, PassEnv: c.PassEtcdEnv, HasAuthority: c.HasAuthority()}
 	return states.Config{
 		ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress,
 		TTL: c.DNSTTL, Propagation: c.DNSPropagation,
@@ -175,7 +179,7 @@ func rules(c *config.Config) states.Config {
 		OnTotalLoss: c.OnTotalLoss, RecoverAfter: recoverAfter, ReplaceUnhealthyAfter: c.ReplaceUnhealthyAfter,
 		UpgradeSoak: c.UpgradeSoak, DefragmentFrom: etcdproc.DefragmentFrom(c.EtcdArgs, c.PassEtcdEnv),
 		EtcdFlags: c.EtcdFlags(), RestoreFrom: c.RestoreFrom, Quota: connect.Databases(c, nil).Quota,
-		Harm:     etcdproc.Harm(etcdproc.Settings(c.EtcdArgs, c.PassEtcdEnv)),
+		Harm:     server.Harm(),
 		Existing: c.Join, ExistingRetention: c.ExistingRetention(),
 	}
 }
@@ -232,7 +236,7 @@ func etcdOptions(c config.Config, dir *datadir.Dir, log zerolog.Logger, wake fun
 	return etcdproc.Options{
 		ServerDir: c.EtcdDir, DataDir: dir.EtcdDir(), StateDir: c.DataDir, ClientPort: c.ClientPort, PeerPort: c.PeerPort,
 		SnapshotCount: c.SnapshotCount, CompactAfter: c.EtcdCompactsAfter(), ExtraArgs: c.ServerArgs(), ArgsFrom: c.Source("etcd-arg"), PassEnv: c.PassEtcdEnv, Grace: c.StopGrace, Listens: listens,
-		Anywhere: c.Address == config.PublicAddress, Clients: c.TLS.Clients, ClientCertAuth: c.TLS.ClientCertAuth, Peers: c.TLS.Peers,
+		Anywhere: c.Address == config.PublicAddress, Clients: c.TLS.Clients, ClientCertAuth: c.TLS.ClientCertAuth, Peers: c.TLS.Peers, HasAuthority: c.HasAuthority(),
 		Log: log.With().Str("component", "etcd").Logger(), Wake: wake, Now: time.Now,
 	}
 }

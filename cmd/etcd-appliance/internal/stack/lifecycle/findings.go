@@ -93,11 +93,23 @@ func (f *findings) checkEtcdArgs(settings string, minors ...states.MinorVersion)
 			}
 		}
 	}
-	if harm := etcdproc.Harm(args); harm != "" {
+	if err := f.checkHarm(args); err != nil {
+		return err
+	}
+	for _, restriction := range etcdproc.Restrictions(args) {
+		f.warn("%s", restriction)
+	}
+	f.skip("whether etcd accepts the values of its flags together: the first new instance tries them")
+	return nil
+}
+
+// checkHarm objects to arguments with which a new instance does not join. It assumes TLS, which
+// secure can turn on without an update of the settings.
+func (f *findings) checkHarm(args []string) error {
+	if harm := etcdproc.HarmWithKey(args); harm != "" {
 		what, advice, _ := strings.Cut(harm, ": ")
 		return f.object(advice, "%s", what)
 	}
-	f.skip("whether etcd accepts the values of its flags together: the first new instance tries them")
 	return nil
 }
 

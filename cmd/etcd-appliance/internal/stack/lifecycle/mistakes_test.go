@@ -49,6 +49,8 @@ var mistakes = []struct {
 	{"--etcd-version=3.7", refused, "more than one step.*--etcd-version 3.6 first"},
 	{"--etcd-version=3.6.5", refused, "has etcd 3.6.17, and not 3.6.5"},
 	{"--subnets=subnet-0123", refused, "subnet-0123"},
+	{"--etcd-arg=--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", refused, "reject clients that use TLS 1.2.*add TLS_ECDHE_ECDSA"},
+	{"--etcd-arg=--client-cert-allowed-hostname=app.example.org", refused, "reject every client"},
 	{"--etcd-arg=--quota-backend-bytes=8", refused, "NOSPACE.*such as 8G"},
 	{"--etcd-arg=--quota-backend-bytes=800M", refused, "the database has 1024 MiB"},
 	{"--etcd-arg=--quota-backend-bytes=lots", refused, `cannot be "lots"`},

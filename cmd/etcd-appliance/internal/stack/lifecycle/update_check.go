@@ -100,7 +100,7 @@ func (u *update) checkVersion(context.Context) error {
 // checkSettings objects only to what changes, so that a setting of the stack blocks no other update.
 func (u *update) checkSettings(ctx context.Context) error {
 	if !u.changed("Settings", "EtcdVersion") {
-		return nil
+		return u.checkKeptArgs()
 	}
 	if err := u.checkVariables(ctx, &u.findings, u.stack.parameters["Settings"], u.parameters, !u.group.isEmpty()); err != nil {
 		return err
@@ -110,11 +110,20 @@ func (u *update) checkSettings(ctx context.Context) error {
 	}
 	oldArgs, oldIgnored := etcdArgsOf(u.stack.parameters["Settings"])
 	if args, ignored := etcdArgsOf(u.parameters["Settings"]); slices.Equal(args, oldArgs) && slices.Equal(ignored, oldIgnored) && !u.changed("EtcdVersion") {
-		return nil
+		return u.checkKeptArgs()
 	}
 	running, target := u.versions()
 	minor, _, _ := states.ParseWanted(target)
 	return u.checkEtcdArgs(u.parameters["Settings"], running, minor)
+}
+
+// checkKeptArgs checks unchanged arguments for a new release, whose instances may not join with them.
+func (u *update) checkKeptArgs() error {
+	if u.request.Release == "" && !u.changed("Source") {
+		return nil
+	}
+	args, _ := etcdArgsOf(u.parameters["Settings"])
+	return u.checkHarm(args)
 }
 
 // runsThisRelease reports whether new instances are known to get the daemon and the servers of this program.
