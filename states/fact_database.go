@@ -16,8 +16,8 @@ const corrupt = "CORRUPT"
 
 // Shares of the quota, in percent.
 const (
-	quotaReported = 70 // from here on a report warns the operator
-	quotaShort    = 80 // from here on nothing is kept that could be compacted
+	quotaReported = 70 // from here on all history is compacted, and a report warns of what remains
+	quotaShort    = 80 // with more data, a defragmentation frees too little to end the alarm NOSPACE
 	quotaSpent    = 90 // a file that is larger is soon full
 )
 

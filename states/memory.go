@@ -15,6 +15,8 @@ type memory struct {
 	launches  launches
 	revisions revisionSample
 
+	nearlyFull, tooFull crowding // at quotaReported and at quotaShort
+
 	unjoinable   streak // a launching hook holds an instance that cannot become a voter
 	groupEnding  streak // a terminating hook holds an instance whose cluster ends with the group
 	quorumEnded  streak // the quorum cannot return
@@ -28,6 +30,14 @@ type memory struct {
 	release    lockRelease
 
 	censusBlockedAt time.Time // when an instance that may have data last kept a cluster from being replaced
+}
+
+// crowding follows the databases while one is above a share of its quota. etcd reports only the
+// sum of live data and history, so the way to tell them apart is to compact.
+type crowding struct {
+	since     time.Time
+	revision  int64  // at that time
+	compacted streak // the history before that revision is gone
 }
 
 // streak measures for how long a condition has held in every turn.

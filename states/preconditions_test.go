@@ -51,10 +51,9 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 			if used == 0 {
 				used = d.Size
 			}
-			return d.Quota > 0 && (used*10 >= d.Quota*9 || used*10 >= d.Quota*8 && (full || !o.Archive.Configured))
+			return d.Quota > 0 && (used*10 >= d.Quota*9 || used*10 >= d.Quota*7 && (full || !o.Archive.Configured))
 		}
-		migrates := slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return !m.Ours() })
-		short := isShort(o.Cluster.Local.Database) || (full || migrates) && slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return isShort(m.Database) })
+		short := isShort(o.Cluster.Local.Database) || slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return isShort(m.Database) })
 		return unless(s == LeadingHousekeeping && (c.Revision < o.Archive.Revision || short), "not the leader, or not archived")
 	case CompareData:
 		return unless(alarmedCorrupt(o) && !slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return !m.Learner && m.Health != Yes }), "no alarm, or a member is unhealthy")

@@ -48,3 +48,20 @@ func (t *turn) mostUsed() int64 {
 // compactPause is the time between two compactions because of a nearly full database. The server
 // needs some of it to free the space.
 const compactPause = 5 * time.Minute
+
+// freeingTime is how long after a compaction the servers may still count the space of the history.
+const freeingTime = 30 * time.Second
+
+// liveDataTakes reports whether the data takes a share of a member's quota even without its
+// history. Only the leader can tell, because it compacts.
+func (t *turn) liveDataTakes(share int64, c *crowding) bool {
+	if t.mostUsed() < share {
+		*c = crowding{}
+		return false
+	}
+	if c.since.IsZero() || c.since.Before(t.entered) { // it may have had room under another leader
+		*c = crowding{since: t.Now, revision: t.Local().Revision}
+	}
+	c.compacted.advance(t.Now, t.Upkeep.Compacted >= c.revision-1) // the archive's writer needs the last one
+	return c.compacted.hasLasted(t.Now, freeingTime)
+}

@@ -16,14 +16,11 @@ func (t *turn) compact(v *verdict) {
 	}
 	archived := a.Revision - 1 // a writer that continues after the last one reads that again, to compare it
 	c := Compact{Revision: min(a.Old, archived), Why: "they are old and archived"}
-	full, used := local.Alarm == noSpace, local.Database.used()
-	if full || t.isMigrating() { // any member can raise the alarm, and an old one can have a smaller quota
-		used = t.mostUsed()
-	}
+	full, used := local.Alarm == noSpace, t.mostUsed() // any member can raise the alarm
 	if t.isMigrating() {
 		c.Revision = min(t.retainedFrom(), archived)
 	}
-	if used >= quotaShort && (full || t.Now.Sub(t.Upkeep.CompactedAt) >= compactPause) {
+	if used >= quotaReported && (full || t.Now.Sub(t.Upkeep.CompactedAt) >= compactPause) {
 		c = Compact{Revision: archived, Why: fmt.Sprintf("they are archived, and the database uses %d %% of its quota", used)}
 		switch {
 		case !a.Configured:

@@ -74,10 +74,16 @@ func (e *Etcd) Advance(ctx context.Context, endpoint string, n int) error {
 func (e *Etcd) Compact(ctx context.Context, endpoints []string, revision int64) error {
 	return e.change(ctx, endpoints, connected, func(ctx context.Context, s *server) error {
 		_, err := s.Client.Compact(ctx, revision)
-		if errors.Is(err, rpctypes.ErrCompacted) {
-			return nil
+		if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
+			return err
 		}
-		return err
+		// A server counts the freed space only one or two writes after it has deleted the history, however
+		// long those take (seen with 3.5 and 3.7). The expiry of a lease is a write on every member, and
+		// takes no revision. Under NOSPACE etcd grants none, and disarming the alarm has that effect.
+		for _, seconds := range []int64{3, 6, 12, 24} {
+			_, _ = pb.NewLeaseClient(s.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: seconds})
+		}
+		return nil
 	})
 }
 

@@ -46,6 +46,7 @@ type Cluster struct {
 	watches    []*Watch
 	alarms     []alarm
 	filled     bool  // clients have written more than the quota permits
+	crowdedAt  int64 // old revisions take much space, until this one is compacted
 	freedAt    int64 // the revision that has deleted that data, until it is compacted; else 0
 	fullUntil  time.Time
 

@@ -21,6 +21,9 @@ func (p *process) database() (d states.Database) {
 	if p.disk.cluster.filled {
 		size = defaultQuota
 	}
+	if c := p.disk.cluster; c.compacted < c.crowdedAt {
+		size = max(size, defaultQuota/4*3)
+	}
 	d.Size = size
 	if p.disk.bloated {
 		d.Size = defaultQuota
@@ -43,6 +46,9 @@ func (c *Cluster) Fill(member uint64, needed bool) {
 		p.disk.bloated = !needed
 	}
 }
+
+// Crowd makes old revisions take three quarters of the quota, until they are compacted.
+func (c *Cluster) Crowd() { c.crowdedAt = c.history.Last() - 1 }
 
 // isFull reports whether the next write raises the alarm NOSPACE again.
 func (c *Cluster) isFull() bool { return c.filled || c.bloatedMember() != nil }

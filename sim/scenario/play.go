@@ -136,6 +136,7 @@ func init() {
 		"large-data":  with(time.ParseDuration, (*player).enlargeData), // large-data 20m: a new member takes so long to receive the data
 		"force-apart": toEach(byHand(fault.ForceApart)),                // force-apart b: the same on other ports, while its daemon is stopped
 		"alter-data":  toEach((*player).alterData),                     // alter-data leader: its database gets other data than the others have
+		"crowd":       alone((*player).crowd),                          // crowd: old revisions take three quarters of the quota
 		"alarm":       readAlarm,                                       // alarm NOSPACE | alarm history (NOSPACE because of old revisions) | alarm off
 		"delete-data": alone((*player).deleteData),                     // delete-data: one request deletes the keys that have filled the database
 		"auth":        readAuth,                                        // auth on | auth off: etcdctl auth enable, disable

@@ -112,6 +112,15 @@ func (p *player) compact() error {
 	return nil
 }
 
+func (p *player) crowd() error {
+	c := p.world.Served()
+	if c == nil {
+		return fmt.Errorf("there is no cluster")
+	}
+	c.Crowd()
+	return nil
+}
+
 // readAlarm raises an alarm, or ends all alarms as an operator does.
 func readAlarm(words []string) (step, error) {
 	if len(words) != 1 {

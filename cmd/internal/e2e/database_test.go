@@ -149,6 +149,41 @@ func fill(ctx context.Context, r *rig.Rig) *filler {
 	return f
 }
 
+// No client writes afterwards, and without a write etcd does not count the space that it has freed.
+func TestDatabase_CompactsHistoryWithoutAdviceToDelete(t *testing.T) {
+	t.Parallel()
+	const quota = 40 << 20
+	ctx, cancel := context.WithTimeout(t.Context(), hang)
+	defer cancel()
+	r, view := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", EtcdArgs: []string{fmt.Sprint("--quota-backend-bytes=", quota)}}, 3)
+	client := clientOf(t, r, urlsOf(view)...)
+	put := func(count int) {
+		for range count {
+			eventually(ctx, t, func() error {
+				_, err := client.Put(ctx, "key", strings.Repeat("x", quota/100))
+				return err
+			})
+		}
+	}
+	put(60)
+	(&archivedCluster{Rig: r, t: t, ctx: ctx}).archived()
+	put(14)
+	eventually(ctx, t, func() (err error) {
+		for _, in := range view.InService() {
+			now, failed := statusOf(ctx, &in)
+			switch {
+			case failed != nil:
+				return failed
+			case strings.Contains(fmt.Sprint(now.Reports), "delete keys"):
+				t.Fatalf("%s reports %v", in.ID, now.Reports)
+			case now.Database == nil || now.Database.InUse > quota/2:
+				err = fmt.Errorf("the database of %s is %v", in.ID, now.Database)
+			}
+		}
+		return err
+	})
+}
+
 // The delete is the last revision, because etcd refuses every write after it.
 func TestDatabase_IsWritableAfterOneDelete(t *testing.T) {
 	t.Parallel()
