@@ -30,6 +30,8 @@ var (
 
 // desk is all ports, on the first of three members. Its daemons follow the claim while a command sleeps.
 type desk struct {
+	first int64 // the revision with which the last staged cluster begins
+
 	effects.EC2         // nil: only one call is needed
 	effects.AutoScaling // the same
 	effects.Peers       // the same
@@ -61,11 +63,13 @@ type desk struct {
 	sleeps  func()        // may be nil
 }
 
+var deskOpens = time.Unix(1_800_000_040, 0)
+
 func newDesk(t *testing.T) *desk {
 	t.Helper()
 	all := []states.ClaimMember{here, second, third}
 	d := &desk{
-		t: t, now: time.Unix(1e9, 0), claim: states.ClaimRecord{State: states.ClaimFormed, Token: "first", ClusterID: oldCluster, Members: all},
+		t: t, now: deskOpens, claim: states.ClaimRecord{State: states.ClaimFormed, Token: "first", ClusterID: oldCluster, Members: all},
 		instances: map[string]types.InstanceStateName{}, servers: map[string]effects.EtcdStatus{}, hashes: map[string]uint32{},
 		copies: map[string][]states.DataCopy{}, staged: map[string]bool{},
 		disk:   states.Disk{State: states.DiskMember, Cluster: oldCluster, Name: here.ID, Address: here.Address, Joined: true},
@@ -137,7 +141,7 @@ func (d *desk) ReplaceClaim(_ context.Context, r states.ClaimRecord) error {
 func (d *desk) Now() time.Time { return d.now }
 
 func (d *desk) Sleep(_ context.Context, pause time.Duration) {
-	if d.now = d.now.Add(pause); d.now.After(time.Unix(1e9, 0).Add(time.Hour)) {
+	if d.now = d.now.Add(pause); d.now.After(deskOpens.Add(time.Hour)) {
 		d.t.Fatalf("the command waits for ever:\n%s", &d.said)
 	}
 	if d.sleeps != nil {
@@ -230,7 +234,8 @@ func (deskData) History() (states.History, error) { return states.History{}, nil
 func (deskData) Needs() states.MinorVersion       { return minor37 }
 func (deskData) Close()                           {}
 
-func (s deskData) Place(_ context.Context, _ int64, start states.StartEtcd) error {
+func (s deskData) Place(_ context.Context, bump int64, start states.StartEtcd) error {
+	s.desk.first = s.revision + bump
 	s.desk.staged[start.Token] = true
 	return nil
 }

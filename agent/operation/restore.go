@@ -179,7 +179,9 @@ func (r *restoration) recheckRevision(ctx context.Context, p *Plan) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if state, err := live.State(ctx); err == nil && p.first <= state.Revision && state.Revision < archive.RevisionClock(r.Clock.Now()) {
+	state, err := live.State(ctx)
+	isBehindClock := archiver.BumpOf(state.Revision, 0, r.Clock.Now()) > 1 // else it would pass a new plan too
+	if err == nil && p.first <= state.Revision && isBehindClock {
 		return refuse("the plan is too old", runAgain)
 	}
 	return nil

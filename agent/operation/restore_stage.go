@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,9 +18,10 @@ import (
 
 // source is the database that a restore starts from.
 type source struct {
-	data archiver.Database
-	name string        // for the plan
-	plan *archive.Plan // nil if it is not from an archive
+	data  archiver.Database
+	name  string        // for the plan
+	plan  *archive.Plan // nil if it is not from an archive
+	other archive.Store // that archive, if it is not the cluster's
 	// isLocal says that it can be restored without the cluster's archive.
 	isLocal bool
 }
@@ -91,7 +91,7 @@ func (r *restoration) place(ctx context.Context, p *Plan, s *source) error {
 		return err
 	}
 	r.minor = minor
-	ahead, err := r.ahead(ctx)
+	ahead, err := r.ahead(ctx, s)
 	if err != nil && !s.isLocal {
 		return fmt.Errorf("read the archive: %w", err)
 	}
@@ -101,20 +101,41 @@ func (r *restoration) place(ctx context.Context, p *Plan, s *source) error {
 	return s.data.Place(ctx, bump, states.StartEtcd{Minor: minor, Name: p.On.ID, Address: p.On.Address, Token: p.Token})
 }
 
-// ahead is [archive.Ahead]. If the archive cannot be read, only the members can tell.
-func (r *restoration) ahead(ctx context.Context) (ahead int64, err error) {
-	if r.Archive != nil {
-		bounded, cancel := context.WithTimeout(ctx, archiveTimeout)
-		defer cancel()
-		if ahead, err = archive.Ahead(bounded, r.Archive); err == nil {
-			return ahead, nil
+// ahead returns the greatest [archive.Lead] of the running cluster, the archive and the source's
+// archive. The source may be older than the restore that put a cluster ahead. With an error, the
+// result has what could be read.
+func (r *restoration) ahead(ctx context.Context, s *source) (ahead int64, err error) {
+	ahead = archive.Lead(r.runningRevision(ctx), r.Clock.Now())
+	for _, store := range []archive.Store{r.Archive, s.other} {
+		if store == nil {
+			continue
 		}
-	}
-	ahead = math.MinInt64
-	if s, silent := r.Etcd.Status(ctx, r.ClientURL(r.daemon.Self.Address)); silent == nil {
-		ahead = s.Revision - archive.RevisionClock(r.Clock.Now())
+		bounded, cancel := context.WithTimeout(ctx, archiveTimeout)
+		archived, failed := archive.Ahead(bounded, store)
+		cancel()
+		ahead, err = max(ahead, archived), errors.Join(err, failed)
 	}
 	return ahead, err
+}
+
+// runningRevision returns the revision of the local server, or else the newest of the members; 0
+// if none responds.
+func (r *restoration) runningRevision(ctx context.Context) int64 {
+	of := func(address string) int64 {
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		s, err := r.Etcd.Status(ctx, r.ClientURL(address))
+		if err != nil {
+			return 0
+		}
+		return s.Revision
+	}
+	if local := of(r.daemon.Self.Address); local > 0 || len(r.members) == 0 {
+		return local
+	}
+	revisions := make([]int64, len(r.members))
+	r.Parallel(len(r.members), func(i int) { revisions[i] = of(r.members[i].Address) })
+	return slices.Max(revisions)
 }
 
 // fetch finds the source. It sets [Plan.From] if the daemons can read that source themselves.
@@ -147,7 +168,7 @@ func (r *restoration) fetchBackup(ctx context.Context, p *Plan) (*source, error)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", b.Name, err)
 	}
-	s.name, s.isLocal = s.name+" in "+b.Name, true
+	s.name, s.other, s.isLocal = s.name+" in "+b.Name, b.Archive, true
 	return s, nil
 }
 

@@ -215,6 +215,28 @@ func TestRestore_ChangesNothing(t *testing.T) {
 	}
 }
 
+// The file is from before the restore with which an earlier release has raised the revisions.
+func TestRestore_BeginsAboveRunningCluster(t *testing.T) {
+	const released = 179_908_546_300_020
+	for name, c := range map[string]struct {
+		member   string
+		revision int64
+	}{"never restored": {here.Address, 100}, "local member": {here.Address, released}, "only another member responds": {third.Address, released}} {
+		d := newDesk(t)
+		s := d.servers[c.member]
+		s.Revision = c.revision
+		d.servers[c.member] = s
+		if c.member != here.Address {
+			delete(d.servers, here.Address)
+		}
+		d.answers = []func() bool{decline}
+		d.expect(d.restore(d.file("one", false)), "", 0)
+		if d.first < c.revision+1e9 || (d.first < 1e14) != (c.revision < 1e14) {
+			t.Errorf("%s: the cluster is at revision %d, and the next one begins at %d", name, c.revision, d.first)
+		}
+	}
+}
+
 // A cluster that was just restored has no snapshot, so its predecessor's data is the newest.
 func TestRestore_RechecksWhichDataIsTheNewest(t *testing.T) {
 	const predecessor = 0x0e

@@ -153,22 +153,6 @@ func NewestCluster(ctx context.Context, store Store) (uint64, error) {
 	return strconv.ParseUint(clusterOf(folder), 16, 64)
 }
 
-// RevisionClock returns a revision that no cluster reaches by writing: it counts 100,000 a second.
-func RevisionClock(now time.Time) int64 { return now.Unix() * 100_000 }
-
-// Ahead returns how far the revision of a cluster in a store was ahead of [RevisionClock] at most. It
-// is negative if none was.
-func Ahead(ctx context.Context, store Store) (int64, error) {
-	list, err := withSnapshots(ctx, store, "")
-	ahead := int64(math.MinInt64)
-	for _, h := range list {
-		for _, s := range h.Snapshots {
-			ahead = max(ahead, s.Revision-RevisionClock(s.Time))
-		}
-	}
-	return ahead, err
-}
-
 // Target says what to restore. The zero value is the newest revision.
 type Target struct {
 	Folder   string    // that of one history, as [FolderOf] returns it; or

@@ -64,6 +64,11 @@ func TestMixedCluster_LosesNoWrite(t *testing.T) {
 			c.write()
 			c.stopWriting()
 			c.loseAll(released)
+
+			t.Log("the current daemon restores what the release has restored, with revisions of 15 digits")
+			c.write()
+			c.stopWriting()
+			c.loseAll(current)
 		})
 	}
 }
@@ -216,11 +221,25 @@ func (c *mixed) archiveIsOneChain() {
 func (c *mixed) loseAll(program string) {
 	c.t.Helper()
 	old := c.settle()
+	before := c.revision(old)
 	var ids []string
 	for _, in := range old.InService() {
 		ids = append(ids, in.ID)
 	}
 	c.launches(program)
 	must(c.t, c.Destroy(c.ctx, ids...))
-	c.hasEveryWrite(c.replaced(old))
+	next := c.replaced(old)
+	c.hasEveryWrite(next)
+	const unarchived = 10_000 // writes that clients could have seen beyond the restored data
+	if after := c.revision(next); after < before+unarchived {
+		c.t.Errorf("the revision was %d, and is %d after the restore", before, after)
+	}
+}
+
+func (c *mixed) revision(v *clusterview.View) int64 {
+	c.t.Helper()
+	got, err := c.client(&v.InService()[0]).Get(c.ctx, "any")
+	must(c.t, err)
+	c.t.Logf("the cluster is at revision %d", got.Header.Revision)
+	return got.Header.Revision
 }

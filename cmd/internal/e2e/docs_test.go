@@ -194,8 +194,16 @@ func TestDocs_RestoresTwice(t *testing.T) {
 		etcdctl --endpoints ` + url + ` snapshot save /var/tmp/snapshot.db`)
 	restore := strings.NewReplacer("id=i-0a", "id="+chosen.on.ID, "address=10.0.0.1", "address="+chosen.on.Address).Replace(steps[1])
 	ids := map[uint64]bool{first.ClusterIDs()[0]: true}
+	revision := func() int64 {
+		got, err := clientOf(t, r, url).Get(ctx, "order")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got.Header.Revision
+	}
 	for range 2 {
 		chosen.run(`etcdctl --endpoints ` + url + ` put order wrong`)
+		seen := revision()
 		for _, m := range others {
 			m.run(steps[0])
 		}
@@ -214,6 +222,9 @@ func TestDocs_RestoresTwice(t *testing.T) {
 		}
 		if said := chosen.run(`etcdctl --endpoints ` + url + ` get order --print-value-only`); !strings.Contains(said, "right") {
 			t.Fatalf("after the restore the value of the key is %q, want right", said)
+		}
+		if now := revision(); now <= seen || now >= 1e14 {
+			t.Errorf("the revision was %d, and is %d after the restore", seen, now)
 		}
 	}
 }

@@ -34,6 +34,7 @@ func (l *life) check() {
 		l.refusesStrangers(&in)
 	}
 	eventually(l.ctx, l.t, func() error { return l.informerAgrees(writes) })
+	eventually(l.ctx, l.t, func() error { return l.rounding.agrees(writes) })
 	l.statusAgrees(v)
 	lost := len(slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return !w.lost }))
 	l.t.Logf("each of %d members has %d acknowledged writes; %d more were announced as lost", l.size, len(writes)-lost, lost)

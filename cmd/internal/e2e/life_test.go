@@ -95,6 +95,7 @@ type life struct {
 // lifeState is what lasts from one step to the next.
 type lifeState struct {
 	*users
+	rounding  *roundingWatcher
 	size      int
 	minor     string
 	cluster   uint64
@@ -131,6 +132,7 @@ func form(ctx context.Context, t *testing.T) *life {
 	}
 	l.run(enableAuth + admit) // it is safe to repeat
 	l.users = startUsers(l.neighbour)
+	l.rounding = l.watchWithRounding()
 	return l
 }
 
