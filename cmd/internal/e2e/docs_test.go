@@ -27,7 +27,7 @@ func defaultStack(t *testing.T) rig.Options {
 	t.Helper()
 	return rig.Options{
 		EtcdDir: docsServers(t), EtcdVersion: "3.7",
-		Args:  []string{"--tag-interval=1s", "--certificate-port=2382"},
+		Args:  []string{"--tag-interval=1s", certificatePort},
 		Cloud: awsfake.Options{Fault: templateRole(t)},
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func (n *neighbour) startKubernetes() *kubernetes {
-	api := n.runAPIServer(n.blocks[1])
+	api := n.runAPIServer(n.blocks[0])
 	eventually(n.ctx, n.t, func() error { _, err := api.create(n.ctx, "x"); return err })
 	go api.inform(n.ctx)
 	return api

@@ -115,7 +115,8 @@ func (l *life) during(ctx context.Context, t *testing.T) *life {
 func form(ctx context.Context, t *testing.T) *life {
 	o := defaultStack(t)
 	o.EtcdVersion, o.Look = "3.6", 250*time.Millisecond
-	o.Args = []string{"--dns-ttl=" + lifeTTL.String(), "--dns-propagation=" + lifePropagation.String()}
+	o.Args = []string{"--dns-ttl=" + lifeTTL.String(), "--dns-propagation=" + lifePropagation.String(), certificatePort}
+	o.EtcdArgs = regexp.MustCompile(`--etcd-arg=(\S+)`).FindStringSubmatch(readPage(t, "integrations.md"))[1:] // what Kubernetes wants
 	needsRoot(t, "kube-apiserver", "kube-controller-manager", "openssl", "node")
 	examples := buildExamples(t)
 	r := rigtest.Open(ctx, t, o)
@@ -175,15 +176,10 @@ func (l *life) login(in clusterview.Instance) *machine {
 	return openMachine(l.ctx, l.t, l.Rig, &in, l.Options().EtcdDir)
 }
 
-// moment returns a time as an operator types it, and a revision that was acknowledged before it. The
-// archive dates changes to the second.
+// moment returns a time as an operator types it, and a revision that was acknowledged before it.
 func (l *life) moment() (at string, revision int64) {
 	revision = l.ledger.newest()
-	l.must(l.Archived(l.ctx))
-	time.Sleep(2 * time.Second)
-	at = time.Now().UTC().Format(time.DateTime)
-	time.Sleep(2 * time.Second)
-	return at, revision
+	return l.pastMoment(), revision
 }
 
 func (l *life) replace() {

@@ -52,7 +52,7 @@ func (u *users) createConfigMap(ctx context.Context) error {
 // renewKubernetes renews the files of kube-apiserver for another CA, and restarts it as
 // docs/identity.md says: it reads its CA file only once.
 func (u *users) renewKubernetes() {
-	u.machine.run("systemctl start etcd-certificate-kubernetes.service")
+	u.machine.renew("kubernetes")
 	u.api.restart()
 }
 

@@ -214,11 +214,11 @@ func (p *controlPlane) changeCertificates() {
 	p.must(err)
 	private, err := authority.PrivateKey(file + ".key")
 	p.must(err)
-	p.switchTo(n.blocks[1])
+	p.switchTo(n.blocks[0])
 	brief, err := key.Issue(ctx, ca, private.Public(), &authority.Leaf{User: "kubernetes", Life: 2 * time.Second})
 	p.must(err)
 	p.must(os.WriteFile(file+".pem", authority.PEM(brief), 0o600))
-	n.run("systemctl start etcd-certificate-kubernetes.service")
+	n.renew("kubernetes")
 	time.Sleep(time.Until(brief.NotAfter) + time.Second)
 
 	before := p.instances()

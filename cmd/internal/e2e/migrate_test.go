@@ -47,6 +47,9 @@ func newSite(t *testing.T, minor string, without rig.Without) *site {
 	s := &site{t: t, dir: t.TempDir(), scheme: "https"}
 	o := defaultStack(t)
 	o.EtcdDir, o.EtcdVersion, o.Without, o.Args = rigtest.Etcd(t), minor, without, nil
+	if without.TLS == "" {
+		o.Args = []string{certificatePort}
+	}
 	o.Prepare = func(localcloud.Instance, string) (args []string, err error) {
 		if s.joins.Load() {
 			args = []string{"--join=" + strings.Join(s.hosts, ",")}

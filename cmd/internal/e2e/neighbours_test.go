@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,8 +28,12 @@ import (
 // neighbour is a machine beside an encrypted cluster. A program on it uses the cluster as docs/integrations.md says.
 type neighbour struct {
 	*archivedCluster
-	dir    string // stands for /etc
-	blocks []string
+	dir string // stands for /etc
+
+	// Of the last recipe that was followed:
+	role     string   // of the application's machine
+	admitted string   // the output of admit
+	blocks   []string // the rest, which starts with the program's settings
 
 	needsRefusal bool // the program survives a total loss only if connections are refused: see killServers
 
@@ -36,13 +41,17 @@ type neighbour struct {
 	clients  []*client
 }
 
-// newNeighbour starts the cluster, and runs the first commands of a section.
+// certificatePort is how the stack lets applications get certificates.
+const certificatePort = "--certificate-port=2382"
+
+// newNeighbour starts the cluster, and follows a recipe.
 func newNeighbour(ctx context.Context, t *testing.T, section string, programs ...string) *neighbour {
 	t.Helper()
 	servers := rigtest.Etcd(t)
 	needsRoot(t, programs...)
 	r, view := rigtest.Start(ctx, t, rig.Options{
-		EtcdDir: servers, EtcdVersion: "3.6", Authority: true, Archive: true, Args: []string{"--archive-interval=1s", "--renew-certificates=2s"},
+		EtcdDir: servers, EtcdVersion: "3.6", Authority: true, Archive: true,
+		Args: []string{"--archive-interval=1s", "--renew-certificates=2s", certificatePort},
 	}, 3)
 	if section != "Patroni" { // the page says why
 		turnAuthenticationOn(ctx, t, view.InService()[0].Etcd.URL, r.Options().TLS)
@@ -77,14 +86,17 @@ func nameServerOf(t *testing.T, r *rig.Rig) string {
 const renewRoot = "etcd-appliance cert --user root --dir root --authority-key " + rig.AuthorityKey +
 	" --cluster-name releaseetcd --hosted-zone elephant.example.org >root/env"
 
-// systemctl stands for systemd: it checks a timer and its service, and runs the commands of a service.
+// systemctl stands for systemd: it checks a timer and its service, and runs the commands of a service
+// and its drop-ins.
 const systemctl = `#!/bin/sh -e
 for unit; do :; done
 case $1 in
 enable) sed 's,^ExecStart\(Post\)\?=,&/usr/bin/env ,' -- "systemd/system/${unit%.timer}.service" >"tools/${unit%.timer}.service"
 	cp "systemd/system/$unit" tools && systemd-analyze verify "tools/$unit" ;;
-start) sed -n 's/^ExecStart\(Post\)\?=//p' "systemd/system/$unit" | sh -e ;;
+start) find systemd/system -path "*/$unit*" -type f | sort | xargs sed -n 's/^ExecStart\(Post\)\?=//p' | sh -e ;;
+daemon-reload | restart) ;;
 try-restart) echo "restarted $unit" ;;
+try-reload-or-restart) echo "reloaded $unit" ;;
 *) exit 1 ;;
 esac
 `
@@ -97,6 +109,7 @@ func besideCluster(ctx context.Context, t *testing.T, r *rig.Rig, server string)
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(n.dir, "resolv.conf"), []byte("nameserver "+server+"\n"), 0o644),
 		os.Mkdir(tools, 0o755),
+		os.MkdirAll(filepath.Join(n.dir, "systemd/system"), 0o755),
 		os.Symlink(rigtest.Daemon(t), filepath.Join(tools, "etcd-appliance")),
 		os.Symlink(filepath.Join(rigtest.Etcd(t), "bin", "etcdctl"), filepath.Join(tools, "etcdctl")),
 		os.WriteFile(filepath.Join(tools, "systemctl"), []byte(systemctl), 0o755),
@@ -108,11 +121,33 @@ func besideCluster(ctx context.Context, t *testing.T, r *rig.Rig, server string)
 	return n
 }
 
-// follow runs the first commands of a section.
+var admittedRole = regexp.MustCompile(`--role arn:\S+:role/(\S+)`)
+
+// follow runs the first two blocks of a recipe: one as the operator, and one as the application.
 func (n *neighbour) follow(section string) {
 	n.t.Helper()
-	n.blocks = blocksBelow(strings.ReplaceAll(readPage(n.t, "integrations.md"), "/etc/", n.dir+"/"), section)
-	n.run(n.blocks[0])
+	blocks := blocksBelow(readPage(n.t, "integrations.md"), section)
+	for i := range blocks {
+		blocks[i] = strings.NewReplacer("/etc/", n.dir+"/", " --install", " --install --unit-dir "+n.dir+"/systemd/system").Replace(blocks[i])
+	}
+	role := admittedRole.FindStringSubmatch(blocks[0])
+	if role == nil {
+		n.t.Fatalf("the recipe for %s admits no IAM role:%s", section, blocks[0])
+	}
+	n.role, n.admitted, n.blocks = role[1], n.run(blocks[0]), blocks[2:]
+	n.asApplication(blocks[1])
+}
+
+// asApplication runs a script with nothing but the application's IAM role, which may not sign.
+func (n *neighbour) asApplication(script string) string {
+	n.t.Helper()
+	return n.run("unset ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY\nexport AWS_ACCESS_KEY_ID=" + n.role + "@host\n" + script)
+}
+
+// renew does what the application's timer does.
+func (n *neighbour) renew(name string) string {
+	n.t.Helper()
+	return n.asApplication("systemctl start etcd-certificate-" + name + ".service")
 }
 
 // shell prepares a shell script that runs on the machine. All its processes end with the test.
@@ -196,6 +231,14 @@ func interruptions(ctx context.Context, use func(context.Context) error) (stop f
 		}
 	})
 	return func() (time.Duration, error) { end(); return log.Progress().Longest, log.Progress().Err }
+}
+
+// pastMoment returns a time as an operator types it. The archive dates changes to the second.
+func (n *neighbour) pastMoment() string {
+	n.must(n.Archived(n.ctx))
+	time.Sleep(2 * time.Second)
+	defer time.Sleep(2 * time.Second)
+	return time.Now().UTC().Format(time.DateTime)
 }
 
 func (n *neighbour) replaceLeader() {
@@ -282,8 +325,8 @@ func TestNeighbours_CoreDNS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.write("Corefile", n.blocks[1])
-	if out := n.run("systemctl start etcd-certificate-coredns.service"); !strings.HasSuffix(out, "restarted coredns\n") {
+	n.write("Corefile", n.blocks[0])
+	if out := n.renew("coredns"); !strings.HasSuffix(out, "restarted coredns\n") {
 		t.Errorf("the renewal has not restarted CoreDNS:\n%s", out)
 	}
 	n.run(`etcdctl put /skydns/net/example/www '{"host": "192.0.2.7"}'`)
@@ -305,22 +348,79 @@ func TestNeighbours_Patroni(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
 	n := newNeighbour(ctx, t, "Patroni", "patroni", "setpriv")
-	n.run("systemctl start etcd-certificate-client.service") // as root, and Patroni must still read the files
-	nodes := n.startPatroni(patroniConfig)
+	n.renew("client") // as root, and Patroni must still read the files
+	nodes := n.startPatroni(strings.Replace(patroniConfig, ", failsafe_mode: true", "", 1))
+	n.patronictl(n.blocks[1])
 	n.needsRefusal = true
 	n.survives(func(ctx context.Context) error { return patroniIs(ctx, nodes["pg1"], "primary") })
-	for name, api := range nodes {
-		response, err := http.Get("http://" + api + "/patroni")
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, err := io.ReadAll(response.Body)
-		_ = response.Body.Close()
-		if err != nil || !strings.Contains(string(text), `"timeline": 1`) {
-			t.Errorf("%s has failed over: %s, %v", name, text, err)
-		}
+	for _, api := range nodes {
+		n.must(patroniHasTimeline(api, 1))
 	}
+	n.restoreAcrossSwitchover(nodes)
 }
+
+func (n *neighbour) patronictl(script string) {
+	n.t.Helper()
+	n.run("export PATRONICTL_CONFIG_FILE=pg1.yml\n" + script)
+}
+
+// restoreAcrossSwitchover follows "Restore etcd under Patroni", for a time at which pg1 was the primary.
+func (n *neighbour) restoreAcrossSwitchover(nodes map[string]string) {
+	await := func(node, role string) {
+		n.t.Helper()
+		eventually(n.ctx, n.t, func() error {
+			return errors.Join(patroniIs(n.ctx, nodes[node], role), patroniHasTimeline(nodes[node], 2))
+		})
+	}
+	eventually(n.ctx, n.t, func() error {
+		return n.shell("patronictl -c pg1.yml list | grep 'pg2.*Replica.*running\\|pg2.*streaming'").Run()
+	})
+	at := n.pastMoment()
+	n.patronictl("patronictl switchover --candidate pg2 --force")
+	await("pg2", "primary")
+	await("pg1", "replica")
+
+	n.patronictl(n.blocks[2])
+	n.run("touch pg1.stop pg2.stop; while [ -e pg1.runs ] || [ -e pg2.runs ]; do sleep 0.1; done")
+	old := n.Latest()
+	n.must(n.Archived(n.ctx))
+	openMachine(n.ctx, n.t, n.Rig, &old.InService()[0], n.Options().EtcdDir).run("etcd-appliance restore --stack releaseetcd --cluster --at '" + at + "'")
+	n.another(old)
+	_, err := n.WaitDNS(n.ctx, 3)
+	n.must(err)
+	if history := n.run("etcdctl get /service/main/history"); history != "" { // unlike the leader key, it has no lease
+		n.t.Fatalf("the restored cluster knows of the switchover: %s", history)
+	}
+	n.run(n.blocks[3] + "rm pg2.stop")
+	await("pg2", "primary")
+	n.run("rm pg1.stop")
+	await("pg1", "replica")
+	await("pg2", "primary")
+}
+
+// patroniHasTimeline checks the timeline of PostgreSQL, which each promotion increments.
+func patroniHasTimeline(api string, timeline int) error {
+	response, err := http.Get("http://" + api + "/patroni")
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	var status struct{ Timeline int }
+	if err := json.NewDecoder(response.Body).Decode(&status); err != nil || status.Timeline == timeline {
+		return err
+	}
+	return fmt.Errorf("%s has the timeline %d, want %d", api, status.Timeline, timeline)
+}
+
+// patroniUnit stands for Patroni's systemd unit. While NODE.stop exists, Patroni is stopped, but not
+// the processes that it leaves behind.
+const patroniUnit = `while :; do
+	touch %[1]s.runs
+	HOME=$PWD/%[1]s setpriv --reuid=postgres --regid=postgres --clear-groups patroni %[1]s.yml &
+	until [ -e %[1]s.stop ]; do sleep 0.5; done
+	kill $!; wait; rm %[1]s.runs
+	while [ -e %[1]s.stop ]; do sleep 0.5; done
+done 2>&1 | tee %[1]s.log`
 
 // startPatroni returns the API addresses of the primary pg1 and the replica pg2.
 func (n *neighbour) startPatroni(config string) map[string]string {
@@ -333,9 +433,9 @@ func (n *neighbour) startPatroni(config string) map[string]string {
 	for _, name := range []string{"pg1", "pg2"} {
 		api, postgres := freeAddress(t), freeAddress(t)
 		nodes[name] = api
-		n.write(name+".yml", fmt.Sprintf(config, name, api, postgres, n.dir, binaries[len(binaries)-1])+n.blocks[1])
+		n.write(name+".yml", fmt.Sprintf(config, name, api, postgres, n.dir, binaries[len(binaries)-1])+n.blocks[0])
 		n.run("install -d -o postgres -m 0700 " + name)
-		n.start(name, fmt.Sprintf("HOME=$PWD/%[1]s setpriv --reuid=postgres --regid=postgres --clear-groups patroni %[1]s.yml 2>&1 | tee %[1]s.log", name))
+		n.start(name, fmt.Sprintf(patroniUnit, name))
 		t.Cleanup(func() { n.usedOnlyPublishedMembers(name) })
 		eventually(ctx, t, func() error { return patroniIs(ctx, api, map[string]string{"pg1": "primary", "pg2": "replica"}[name]) })
 	}

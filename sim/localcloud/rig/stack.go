@@ -2,6 +2,7 @@ package rig
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -84,5 +85,9 @@ func (r *Rig) settingTags() (tags []types.Tag) {
 	add(r.options.Bucket != "", "BUCKET", r.options.Bucket)
 	add(r.options.Archive, "ARCHIVE", "s3://"+archiveBucket+"/"+r.options.Group)
 	add(r.options.Authority, "AUTHORITY_KEY", AuthorityKey)
+	for _, arg := range r.options.Args {
+		port, found := strings.CutPrefix(arg, "--certificate-port=")
+		add(found, "CERTIFICATE_PORT", port)
+	}
 	return tags
 }
