@@ -186,7 +186,8 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *rel
 	case grants.IsEnforced && f.lacksNothing(ctx, c, observer):
 		c.Say("Nothing to change: " + f.User + " is admitted.")
 		return settings, errNothingToChange
-	case grants.IsEnforced && c.StopsAt("Admits", f.Grant()):
+	case grants.IsEnforced && c.Stops():
+		f.ShowPlan(c.Terminal)
 		return settings, ui.ErrCanceled
 	case grants.IsEnforced:
 		return settings, nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -168,6 +169,17 @@ func (a *Application) Grant() string {
 		return fmt.Sprintf("The user %s keeps its permissions.", a.User)
 	}
 	return fmt.Sprintf("The user %s may %s the keys that begin with %q.", a.User, map[bool]string{true: "read", false: "read and write"}[a.ReadOnly], a.Prefixes)
+}
+
+// ShowPlan shows what [Application.Admit] gives, for a dry run.
+func (a *Application) ShowPlan(t *ui.Terminal) {
+	t.Show("Admits", "%s", a.Grant())
+	if a.Role != "" {
+		t.Show("Allows", "%s, which then gets certificates for %s", a.Role, a.User)
+	}
+	if a.GetsPassword {
+		t.Show("Replaces", "the password of %s", a.User)
+	}
 }
 
 // certify writes the certificate, and prints how to use it.

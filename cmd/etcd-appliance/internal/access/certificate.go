@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -122,6 +123,7 @@ func (f *Certificate) Write(ctx context.Context, c *config.Config) (*x509.Certif
 	if err := os.MkdirAll(f.Dir, 0o755); err != nil { //nolint:gosec // the files are private, and may get another owner
 		return nil, err
 	}
+	_, keyErr := os.Lstat(files.Key)
 	private, err := authority.PrivateKey(files.Key)
 	if err != nil {
 		return nil, err
@@ -135,10 +137,13 @@ func (f *Certificate) Write(ctx context.Context, c *config.Config) (*x509.Certif
 	default:
 		certificate, ca, err = f.sign(ctx, c, private.Public())
 	}
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = f.keepOtherCA(ca)
 	}
-	if err := f.keepOtherCA(ca); err != nil {
+	if err != nil {
+		if errors.Is(keyErr, fs.ErrNotExist) { // a mistyped user leaves no key
+			_ = os.Remove(files.Key)
+		}
 		return nil, err
 	}
 	return certificate, errors.Join(replace(files.CA, authority.PEM(ca)), replace(files.Cert, authority.PEM(certificate)), f.giveToOwner())
