@@ -26,6 +26,7 @@ var lifeSteps = []struct {
 	name string
 	do   func(*life)
 }{
+	{"containers", (*life).containers},
 	{"replace", (*life).replace},
 	{"scale", (*life).scale},
 	{"upgrade", (*life).upgrade},

@@ -87,6 +87,14 @@ func await(t *testing.T, what string, holds func() bool) {
 	}
 }
 
+func (a *application) awaitStatus(t *testing.T, pattern string) {
+	t.Helper()
+	await(t, "a status with "+pattern, func() bool {
+		out, _ := a.command(t.Context(), "status", "apps").Output() // its exit code is the health
+		return regexp.MustCompile(pattern).Match(out)
+	})
+}
+
 // onHost checks what a shell command prints, followed by its exit code.
 func (a *application) onHost(t *testing.T, pattern, line string) string {
 	t.Helper()
@@ -144,7 +152,7 @@ func (a *application) renewsTwice(t *testing.T) {
 func (a *application) raisesAlarm(t *testing.T) {
 	const warning = "certificate of the user web .* run (systemctl start etcd-certificate-web)"
 	a.onHost(t, "exit 0", "systemctl stop etcd-certificate-web.timer")
-	a.awaits(t, "^An application needs a new certificate")
+	a.awaitStatus(t, "^An application needs a new certificate")
 	out := a.types(t, "", 1, warning, "status apps")
 	a.types(t, "", 0, `"changes": true`, "update apps --env ETCD_APPLIANCE_LOG_LEVEL=debug --json")
 	var reasons []string
@@ -168,15 +176,15 @@ func (a *application) logsInWithPassword(t *testing.T) {
 	const post = "curl -sS --cacert /etc/web/ca.pem --cert /etc/web/client.pem --key /etc/web/client.key https://apps.etcd-apps.internal:2379/v3/auth/authenticate -d "
 	a.onHost(t, `"token"`, post+`'{"name": "web", "password": "`+password+`"}'`)
 	a.onHost(t, "authentication failed", post+`'{"name": "web", "password": ""}'`)
-	a.awaits(t, allHealthy)
+	a.awaitStatus(t, "^Healthy")
 }
 
 func (a *application) renewsByHand(t *testing.T) {
 	a.types(t, "", 0, "The cluster warns.*Nothing renews", "admit batch --prefix /batch/ --days 20 --stack apps")
-	a.awaits(t, "^An application needs a new certificate")
+	a.awaitStatus(t, "^An application needs a new certificate")
 	out := a.types(t, "", 1, "user batch expires", "status apps")
 	a.types(t, "", 0, "The cluster warns", regexp.MustCompile("run etcd-appliance (cert .*) in the directory").FindStringSubmatch(out)[1])
-	a.awaits(t, allHealthy)
+	a.awaitStatus(t, "^Healthy")
 	a.types(t, "", 0, "certs +(batch until .*web until|web until .*batch until)", "status apps")
 }
 
@@ -186,8 +194,5 @@ func (a *application) isDismissed(t *testing.T) {
 	a.types(t, "y\n", 0, "Dismissed web", "dismiss web --stack apps")
 	a.onHost(t, "is not admitted.*exit 1", "etcd-appliance cert --no-user --from apps.etcd-apps.internal --authority-key alias/etcd-apps --dir /etc/web")
 	a.types(t, "", 0, "\n3\n", "etcdctl --stack apps --yes get /web/a")
-	await(t, "a status without web", func() bool {
-		out, _ := a.command(t.Context(), "status", "apps").Output()
-		return strings.Contains(string(out), "batch until") && !strings.Contains(string(out), "web until")
-	})
+	a.awaitStatus(t, `(?m)^certs +batch until \S+$`)
 }
