@@ -144,8 +144,22 @@ func operatorFlags(v *templates.Values) func(*pflag.FlagSet, *templates.Values) 
 		templateFlag(fs, &v.HostedZone, "hosted-zone", "", "name of the private hosted zone (default: as in create)", config.Optional(parseZoneName))
 		templateFlag(fs, &v.ArchiveURL, "archive", "", "S3 location of the archive (default: the stack's own bucket)", config.Optional(config.ParseArchive))
 		config.AddSetting(fs, "group", &v.Group, "", config.Optional(parseGroup)).Usage = "auto-scaling group name (default: the stack's)"
+		templateFlag(fs, &v.AlarmTopic, "alarm-topic", "", "ARN of your SNS topic for the alarms (default: the stack's own topic)",
+			arnOf("an SNS topic", `sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+`, "sns:eu-central-1:123456789012:alarms"))
+		templateFlag(fs, &v.PermissionsBoundary, "permissions-boundary", "", "ARN of the permissions boundary that the instance role must have (default: it needs none)",
+			arnOf("an IAM policy", `iam::([0-9]{12}|aws):policy/[A-Za-z0-9+=,.@_/-]+`, "iam::123456789012:policy/boundary"))
 		arnFlags(fs, v)
 	}
+}
+
+// arnOf returns a parser of an optional ARN. The pattern and the example start after the partition.
+func arnOf(what, pattern, example string) func(string) (string, error) {
+	return config.Optional(func(text string) (string, error) {
+		if !regexp.MustCompile(`^arn:aws[a-z-]*:` + pattern + `$`).MatchString(text) {
+			return "", config.Refuse("is not the ARN of "+what, "use an ARN such as arn:aws:"+example)
+		}
+		return text, nil
+	})
 }
 
 func arnFlags(fs *pflag.FlagSet, v *templates.Values) {

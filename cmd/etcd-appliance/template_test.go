@@ -34,15 +34,16 @@ func TestTemplate_PrintsOrWritesEachTemplate(t *testing.T) {
 		args []string
 		has  string
 	}{
-		"cloudformation": {nil, "AWS::EC2::LaunchTemplate"},
-		"senza":          {nil, "Senza::StupsAutoConfiguration"},
-		"terraform":      {nil, `resource "aws_autoscaling_group"`},
-		"packer":         {nil, `source "amazon-ebs"`},
-		"image-builder":  {nil, "AWS::ImageBuilder::Image"},
-		"iam-policy":     {[]string{"--hosted-zone", "Elephant.example.org."}, `"releaseetcd.elephant.example.org"`},
-		"key-policy":     {[]string{"--role", "arn:aws:iam::123456789012:role/etcd"}, `"arn:aws:iam::123456789012:root"`},
-		"systemd":        {nil, "KillMode=process"},
-		"cloud-init":     {[]string{"--source", "registry.example.org/etcd-appliance:1.0"}, "  registry.example.org/etcd-appliance:1.0\n"},
+		"cloudformation":  {nil, "AWS::EC2::LaunchTemplate"},
+		"senza":           {nil, "Senza::StupsAutoConfiguration"},
+		"terraform":       {nil, `resource "aws_autoscaling_group"`},
+		"packer":          {nil, `source "amazon-ebs"`},
+		"image-builder":   {nil, "AWS::ImageBuilder::Image"},
+		"iam-policy":      {[]string{"--hosted-zone", "Elephant.example.org."}, `"releaseetcd.elephant.example.org"`},
+		"operator-policy": {[]string{"--permissions-boundary", "arn:aws:iam::123456789012:policy/a/b", "--alarm-topic", "arn:aws:sns:eu-west-1:123456789012:pager"}, `:pager"`},
+		"key-policy":      {[]string{"--role", "arn:aws:iam::123456789012:role/etcd"}, `"arn:aws:iam::123456789012:root"`},
+		"systemd":         {nil, "KillMode=process"},
+		"cloud-init":      {[]string{"--source", "registry.example.org/etcd-appliance:1.0"}, "  registry.example.org/etcd-appliance:1.0\n"},
 	} {
 		if !strings.Contains(list, name+" ") {
 			t.Errorf("template does not list %s:\n%s", name, list)
@@ -106,6 +107,8 @@ func TestTemplate_RejectsValuesThatDaemonRejects(t *testing.T) {
 		{"iam-policy", "--hosted-zone-id", "elephant.example.org"},
 		{"iam-policy", "--group", "a:b"},
 		{"iam-policy", "--bucket", "s3://x"},
+		{"operator-policy", "--alarm-topic", "pager"},
+		{"operator-policy", "--permissions-boundary", "arn:aws:iam::123456789012:role/etcd"},
 		{"key-policy"}, // without a role
 		{"key-policy", "--role", "etcd"},
 		{"key-policy", "--role", "arn:aws:iam::123456789012:role/etcd", "--operator-role", "admin"},

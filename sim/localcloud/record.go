@@ -149,8 +149,8 @@ func (c *recordedCall) forQuery() Request {
 }
 
 func (c *recordedCall) forInstance(action, id string) Request {
-	key := c.service + ":ResourceTag/" + awsfake.GroupNameTag
-	return Request{Action: action, Resource: c.arn("ec2", "instance/"+id), Context: map[string]any{key: c.groupOf(id)}}
+	key, group := ":ResourceTag/"+awsfake.GroupNameTag, c.groupOf(id)
+	return Request{Action: action, Resource: c.arn("ec2", "instance/"+id), Context: map[string]any{c.service + key: group, "aws" + key: group}}
 }
 
 func (c *recordedCall) forJSON() []Request {
@@ -184,6 +184,18 @@ func (c *recordedCall) forJSON() []Request {
 		r.Context = map[string]any{"kms:CallerAccount": awsfake.AccountID, "kms:KeyUsage": signVerify}
 		if in.SigningAlgorithm != "" {
 			r.Context["kms:SigningAlgorithm"] = in.SigningAlgorithm
+		}
+		var aliases []string
+		for _, alias := range slices.Sorted(maps.Keys(c.kms.aliases)) {
+			if c.kms.aliases[alias] == arn {
+				aliases = append(aliases, strings.TrimPrefix(alias, c.region))
+			}
+		}
+		if aliases != nil {
+			r.Context["kms:ResourceAliases"] = aliases
+		}
+		if in.AliasName != "" {
+			return []Request{r, {Action: r.Action, Resource: c.arn("kms", in.AliasName)}}
 		}
 	}
 	return []Request{r}

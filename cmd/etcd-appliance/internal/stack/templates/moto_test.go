@@ -106,6 +106,8 @@ func (m moto) deploy(t *testing.T, name, template string, parameters map[string]
 	t.Helper()
 	// moto takes AWS::NoValue in a list for an item, and launches no instance with it.
 	template = regexp.MustCompile(`(?m)^ *- !If \[EncryptRoot, .*, !Ref "AWS::NoValue"\]\n`).ReplaceAllString(template, "")
+	// moto hands the tags of a key to KMS without translating their fields.
+	template = strings.Replace(template, `{Key: "etcd-appliance:cluster", Value:`, `{TagKey: "etcd-appliance:cluster", TagValue:`, 1)
 	args := []string{"cloudformation", "create-stack", "--stack-name", name, "--template-body", "file://" + write(t, name+".yaml", template), "--capabilities", "CAPABILITY_IAM"}
 	if len(parameters) > 0 {
 		args = append(args, "--parameters")

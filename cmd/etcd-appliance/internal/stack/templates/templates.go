@@ -42,6 +42,9 @@ type Values struct {
 	Role         string // ARN of the instances' role, which may use that key
 	Operator     string // ARN of a role whose users may use it too; empty: none
 
+	// PermissionsBoundary and AlarmTopic are the stack's parameters, for the operator's policy.
+	PermissionsBoundary, AlarmTopic string
+
 	CertificatePort string // where applications get certificates; empty: nowhere
 	HealthAddress   string // for a load balancer; empty: there is none
 

@@ -556,6 +556,8 @@ Resources:
       Description: !Sub Certificate authority of the etcd cluster ${StackVersion}
       KeySpec: RSA_3072
       KeyUsage: SIGN_VERIFY
+      # For the operator's policy. CloudFormation gives a key none of its own tags.
+      Tags: [{Key: "etcd-appliance:cluster", Value: !Ref StackVersion}]
       KeyPolicy:
         <% KeyPolicy %>
   AuthorityAlias:

@@ -334,7 +334,7 @@ resource "aws_iam_instance_profile" "instance" {
 # The members cannot renew their certificates without this key.
 resource "aws_kms_key" "authority" {
   count                    = var.tls && var.authority_key_arn == "" ? 1 : 0
-  tags                     = var.tags
+  tags                     = merge(var.tags, { "etcd-appliance:cluster" = var.cluster_name })
   description              = "Certificate authority of the etcd cluster ${var.cluster_name}"
   customer_master_key_spec = "RSA_3072"
   key_usage                = "SIGN_VERIFY"
