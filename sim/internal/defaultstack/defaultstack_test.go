@@ -106,6 +106,9 @@ func TestAlarms_EqualTheTemplate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, constant := range regexp.MustCompile(`const (\w+) = ("[\w-]+")`).FindAllStringSubmatch(string(text), -1) {
+		text = []byte(strings.ReplaceAll(string(text), ", "+constant[1]+",", ", "+constant[2]+","))
+	}
 	var template, ours []string
 	for _, row := range regexp.MustCompile(`\{"\w+Alarm", ("[\w-]+"), "[^"]+", (.*)\},`).FindAllStringSubmatch(string(text), -1) {
 		template = append(template, row[1]+", "+row[2])
