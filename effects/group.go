@@ -114,8 +114,9 @@ func (e *Effects) setGroup(q *groupQuery) {
 	e.facts.Group.Silent = e.noteSilent()
 	whole := !slices.ContainsFunc(q.regions, func(r regionSeen) bool { return r.failed != nil || r.unread != nil })
 	e.facts.Group.Absent = absences(before.Absent, slices.DeleteFunc(slices.Clone(q.keys), e.isExternal), &e.facts.Group, whole, q.at)
-	e.facts.Group.Hook = before.Hook
+	e.facts.Group.Hook, e.facts.Group.Stack = before.Hook, before.Stack
 	if q.regions[0].failed == nil {
+		e.facts.Group.Stack = stackIDOf(q.group)
 		e.applyVersionTag(q.group.Tags)
 		e.applyEncryptionTags(q.group.Tags)
 	}
@@ -127,6 +128,16 @@ func (e *Effects) setGroup(q *groupQuery) {
 	}
 	e.facts.Group.Lacks = e.lacks
 	e.peers.stale = e.peers.stale || !slices.Equal(before.Instances, e.facts.Group.Instances)
+}
+
+// stackIDOf returns the ID of the CloudFormation stack that has created a group; empty if none has.
+func stackIDOf(asg *asgtypes.AutoScalingGroup) string {
+	for _, tag := range asg.Tags {
+		if aws.ToString(tag.Key) == "aws:cloudformation:stack-id" {
+			return aws.ToString(tag.Value)
+		}
+	}
+	return ""
 }
 
 // keepLeaving corrects a stale response that lists a terminating instance as in service: Auto

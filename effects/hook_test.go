@@ -337,3 +337,33 @@ func TestRefresh_ReadsGroupUntilLaunchingHookIsKnown(t *testing.T) {
 		}
 	}
 }
+
+func TestReadHook_UnwantedOnlyIfListedAtZero(t *testing.T) {
+	for name, c := range map[string]struct {
+		desired            int32
+		isListed, unwanted bool
+	}{
+		"scaled to zero":                  {0, true, true},
+		"scaled in":                       {1, true, false},
+		"a response before the scale-out": {0, false, false},
+	} {
+		r := hooked(t, "leave", "") // the rig's only hook
+		r.fault = func(awsfake.Call) awsfake.Fault {
+			return awsfake.Fault{Edit: func(out any) {
+				switch out := out.(type) {
+				case *autoscaling.DescribeAutoScalingInstancesOutput:
+					out.AutoScalingInstances[0].LifecycleState = aws.String("Pending:Wait")
+				case *autoscaling.DescribeAutoScalingGroupsOutput:
+					listedAs("Pending:Wait").Edit(out)
+					out.AutoScalingGroups[0].DesiredCapacity = &c.desired
+					if !c.isListed {
+						out.AutoScalingGroups[0].Instances = nil
+					}
+				}
+			}}
+		}
+		if h := r.hookNow(); h.Holds != states.Launching || h.Unwanted.IsZero() == c.unwanted {
+			t.Errorf("%s: %+v", name, h)
+		}
+	}
+}

@@ -197,6 +197,21 @@ const automatic = "-auto"
 // IsAutomatic reports whether no operator has confirmed what the cluster of the claim has lost.
 func (r *ClaimRecord) IsAutomatic() bool { return strings.HasSuffix(r.Token, automatic) }
 
+// StackMark returns the part of a token that names the CloudFormation stack of its founders, or
+// nothing without a stack. AWS has no field that names the instances of a deleted group. The letter
+// keeps the hash from being read as the token's time.
+func StackMark(stackID string) string {
+	if stackID == "" {
+		return ""
+	}
+	return fmt.Sprintf("-s%08x", hashOf([]byte(stackID))>>32)
+}
+
+// IsFoundedBy reports whether instances of a CloudFormation stack have written the claim's token.
+func (r *ClaimRecord) IsFoundedBy(stackID string) bool {
+	return stackID != "" && strings.HasSuffix(strings.TrimSuffix(r.Token, automatic), StackMark(stackID))
+}
+
 // IsGroupOnly reports whether a claim exists, and lists no external member. Those have their
 // address as their ID.
 func (c *Claim) IsGroupOnly() bool {

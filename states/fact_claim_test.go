@@ -1,6 +1,9 @@
 package states
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // The ID is one that a server of etcd 3.7.3 gave itself for this list and token.
 func TestForms_MatchesClusterIDOfEtcd(t *testing.T) {
@@ -57,5 +60,23 @@ func TestRestoredOn_ListsTheClusterThatServedAfterManyFailedRestores(t *testing.
 	}
 	if !claim.replaces(served) || !claim.replaces(attempts) || len(claim.Replaced) != maxReplaced {
 		t.Errorf("the claim replaces %v", claim.Replaced)
+	}
+}
+
+func TestNewClaim_NamesTheStackOfItsFounders(t *testing.T) {
+	const ours, earlier = "arn:aws:cloudformation:eu-central-1:1:stack/prod/b", "arn:aws:cloudformation:eu-central-1:1:stack/prod/a"
+	d := newCase(t, "daemon i-a of releaseetcd wants 3.7 has 3.7", "group desired 1: i-a running")
+	founder := turn{Observation: &d.o, Config: &Config{}}
+	if r := founder.newClaim(); r.IsFoundedBy(ours) || r.IsFoundedBy("") {
+		t.Errorf("without a stack, the token is %s", r.Token)
+	}
+	d.o.Group.Stack = ours
+	for _, r := range []ClaimRecord{founder.newClaim(), founder.claimAfterLoss()} {
+		if !r.IsFoundedBy(ours) || r.IsFoundedBy(earlier) {
+			t.Errorf("the token is %s", r.Token)
+		}
+		if !isEarlierToken(r.Token, founder.tokenAt(d.o.Now.Add(time.Second))) || !isEarlierToken(founder.tokenAt(d.o.Now.Add(-time.Second)), r.Token) {
+			t.Errorf("the token %s hides its time", r.Token)
+		}
 	}
 }

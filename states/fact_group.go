@@ -82,6 +82,7 @@ type Group struct {
 	Silent   []string  // regions that did not answer the last request: their facts are older, or missing
 	Detached bool      // this instance is in no group, so the daemon cannot find one to read
 	Down     []string  // if Detached, and while the local server does not serve: the members' instances that are stopped or terminated
+	Stack    string    // ID of the CloudFormation stack that has created the group of this region; empty if none has
 	Desired  int
 	// PerZone is the most instances in one availability zone if they are spread evenly; 0 if unknown.
 	PerZone   int
@@ -172,4 +173,7 @@ type Hook struct {
 	Since   time.Time     // when this daemon first saw this phase
 	Beat    time.Time     // when this daemon last sent a heartbeat; zero if never
 	Timeout time.Duration // how long AWS waits after the last heartbeat
+	// Unwanted is when the instance's own group last listed it at a desired capacity of 0. It is zero
+	// if the last response did not.
+	Unwanted time.Time
 }

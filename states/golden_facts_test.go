@@ -455,6 +455,8 @@ func (d *goldenCase) hook(rest string) (err error) {
 		*h, d.o.Ending.Hooked = Hook{}, Yes
 	case "beat":
 		h.Beat = d.o.Now
+	case "unwanted":
+		h.Unwanted = d.o.Now
 	case "launching", "terminating":
 		*h = Hook{Holds: map[string]HookPhase{"launching": Launching, "terminating": Terminating}[holds], Since: d.o.Now}
 		h.Timeout, err = time.ParseDuration(timeout)

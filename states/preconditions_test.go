@@ -604,6 +604,8 @@ func refusedCompletion(o *Observation, s State, c CompleteHook) string {
 		return "no such hook holds the instance"
 	case c.Hook == Launching && c.Abandon:
 		return unless(!isVoter(o) || !healthy, "healthy voter")
+	case c.Hook == Launching && o.Group.Hook.Unwanted.After(o.Now.Add(-2*time.Minute)):
+		return ""
 	case c.Hook == Launching && s == Joining && !isVoter(o):
 		old := slices.DeleteFunc(slices.Clone(o.Cluster.Members), func(m Member) bool { return m.Ours() })
 		return unless(len(old) > 0 && 2*len(old) <= len(o.Cluster.Members)+1 && o.Cluster.Migration.Phase != MigrationCommitted, "it could be a voter")

@@ -332,6 +332,9 @@ func (r *generator) group(now time.Time) Group {
 	g := Group{Known: Yes, At: r.ago(now), Desired: r.n(6)}
 	if r.n(4) == 3 {
 		g.Hook = Hook{Holds: pick(r, Launching, Terminating), Since: r.ago(g.At), Beat: r.ago(g.At), Timeout: time.Minute}
+		if g.Desired == 0 && g.Hook.Holds == Launching {
+			g.Hook.Unwanted = g.At
+		}
 	}
 	whole := r.usually()
 	for _, id := range letters {

@@ -94,7 +94,6 @@ func TestLaunch_IsAbandonedIfItCannotJoin(t *testing.T) {
 		"a member's server is down": {[]string{formed, "peer i-a refuses", "peer i-b silent"}, false},
 		"the quorum is terminated":  {[]string{formed, "peer i-a silent", "group desired 2: i-a running, i-b terminated, i-d running"}, false},
 		"it has data set aside":     {[]string{formed, "peer i-a silent", "peer i-b silent", "disk empty aside"}, false},
-		"the group wants nothing":   {[]string{formed, "peer i-a refuses", "group desired 0: i-a running, i-d running"}, true},
 	} {
 		d := newCase(t, "daemon i-d of releaseetcd wants 3.7 has 3.7", "disk empty", "process stopped", "group desired 2: i-a running, i-b running, i-d running")
 		got := d.with(t, c.facts...).with(t, "hook launching 60s").lasting(t, 15)

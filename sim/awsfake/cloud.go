@@ -23,6 +23,10 @@ type Options struct {
 	MaxStale          time.Duration // the largest Fault.Stale; 0 keeps no history
 	PageSize          int           // upper bound of every page, 0 for AWS's own
 
+	// ScaleInAwaitsLaunch makes a scale-in terminate a pending instance only after its launch has
+	// ended. Otherwise it does so at once, without the terminating hook. AWS documents neither.
+	ScaleInAwaitsLaunch bool
+
 	// NewAddress returns the private IPv4 of a new instance; the default hands
 	// out 10.0.0.10 and up and never reuses one.
 	NewAddress func(instanceID string) string

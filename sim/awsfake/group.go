@@ -96,8 +96,11 @@ func (c *Cloud) reconcile(g *Group, at time.Time) {
 		}
 		total++
 	}
+	var awaited []*Instance
 	for surplus := stay - g.Desired; surplus > 0 && !g.suspended("Terminate") && !g.isCancelling(); surplus-- {
-		if i := c.victim(g); i != nil {
+		if i := c.victim(g, awaited...); i != nil && i.Lifecycle != "InService" && c.opt.ScaleInAwaitsLaunch {
+			awaited = append(awaited, i)
+		} else if i != nil {
 			c.leaveService(i, at, "User initiated (scale in)")
 		}
 	}
@@ -161,8 +164,8 @@ func inService(i *Instance) bool {
 // zones comes first: of the fullest zones that have an unprotected instance, it takes the oldest, or
 // with the policy NewestInstance the newest
 // (https://docs.aws.amazon.com/autoscaling/ec2/userguide/ec2-auto-scaling-termination-policies.html).
-func (c *Cloud) victim(g *Group) *Instance {
-	stay := c.stay(g)
+func (c *Cloud) victim(g *Group, taken ...*Instance) *Instance {
+	stay := slices.DeleteFunc(c.stay(g), func(i *Instance) bool { return slices.Contains(taken, i) })
 	inZone := map[string]int{}
 	for _, i := range stay {
 		inZone[i.Zone]++

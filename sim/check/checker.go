@@ -82,15 +82,18 @@ type daemon struct {
 
 // instance is what the checks remember of an instance.
 type instance struct {
-	stopped    bool          // its daemon stopped its server for an upgrade, and it has not served since
-	joins      bool          // its daemon has requested a member
-	released   bool          // its daemon has completed the termination
-	healthy    bool          // its member was healthy at the last event
-	since      time.Duration // when that changed
-	idleSince  time.Duration // since when its server runs and does nothing for its cluster; zero if it does
-	markedAt   time.Duration // when the group marked it unhealthy; zero if it has not
-	signalled  time.Duration // when its server was last asked to stop
-	capacity   capacity
+	stopped   bool          // its daemon stopped its server for an upgrade, and it has not served since
+	joins     bool          // its daemon has requested a member
+	released  bool          // its daemon has completed the termination
+	healthy   bool          // its member was healthy at the last event
+	since     time.Duration // when that changed
+	idleSince time.Duration // since when its server runs and does nothing for its cluster; zero if it does
+	markedAt  time.Duration // when the group marked it unhealthy; zero if it has not
+	signalled time.Duration // when its server was last asked to stop
+	capacity  capacity
+
+	listedAtZero time.Duration // see [daemon.noteZero]
+
 	withdrawal withdrawal
 	repeats    *plan.Random // which commands are repeated
 }

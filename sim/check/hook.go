@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -16,6 +18,18 @@ func (c *Command) wasJustRemoved(n *world.Node) bool {
 	listed := c.served() == nil || slices.ContainsFunc(c.served().Members(), func(m states.Member) bool { return m.Address == n.Address })
 	at, removed := d.world.History.Removals[n.Address]
 	return !listed && removed && !n.Terminated && d.check.instance(n).healthy && d.world.Now-d.process.Slept-at <= healthAge
+}
+
+// noteZero notes whether a group has shown the daemon's instance at a desired capacity of 0.
+func (d *daemon) noteZero(g *types.AutoScalingGroup) {
+	if slices.ContainsFunc(g.Instances, func(in types.Instance) bool { return *in.InstanceId == d.node.ID }) && *g.DesiredCapacity == 0 {
+		d.seen.listedAtZero = d.world.Now
+	}
+}
+
+// wasUnwanted reports whether it has done so recently enough for the daemon to act on it.
+func (d *daemon) wasUnwanted() bool {
+	return d.seen.listedAtZero > 0 && d.world.Now-d.process.Slept-d.seen.listedAtZero <= capacityAge
 }
 
 // completesHookInTime is C11. Auto Scaling, which replaces one instance after the other, continues at this moment. A server that does not
@@ -33,7 +47,7 @@ func completesHookInTime(c *Command) error {
 		voter = false // the vote was lost with the data
 	}
 	switch {
-	case c.hook == world.LaunchingHook && c.outcome == "CONTINUE" && c.hadNoRoom():
+	case c.hook == world.LaunchingHook && c.outcome == "CONTINUE" && (c.hadNoRoom() || d.wasUnwanted()):
 	case c.hook == world.LaunchingHook && (c.outcome == "CONTINUE") != voter && !d.excuses(removedJustNow, c.wasJustRemoved(n)):
 		return fmt.Errorf("%s completes the launch with %s, but is a voter: %v", n, c.outcome, voter)
 	case c.hook == world.TerminatingHook && n.Etcd.Running() && !d.excuses(clusterEndsWithGroup, d.endsWithGroup()) && !d.excuses(secondDaemon, n.Second != nil && d.process.Slept > 0):

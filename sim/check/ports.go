@@ -289,6 +289,7 @@ func (p checkedGroup) DescribeAutoScalingGroups(ctx context.Context, in *autosca
 	p.daemon.answers.note(theGroup, err)
 	if err == nil && len(out.AutoScalingGroups) > 0 {
 		p.daemon.seen.capacity.see(p.region, int(aws.ToInt32(out.AutoScalingGroups[0].DesiredCapacity)), p.daemon.world.Now)
+		p.daemon.noteZero(&out.AutoScalingGroups[0])
 	}
 	return out, err
 }

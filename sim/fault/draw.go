@@ -47,6 +47,9 @@ func drawTampering(seed uint64) plan.Rate {
 	return r
 }
 
+// drawScaleInWaits draws what AWS does not document.
+func drawScaleInWaits(seed uint64) bool { return plan.NewRandom(seed, "scale-in waits").Chance(0.5) }
+
 // drawAny draws a plan without a tier.
 func drawAny(seed uint64) plan.Plan {
 	chance := func(name string, p float64) bool { return plan.NewRandom(seed, name).Chance(p) }
@@ -91,6 +94,7 @@ func drawAny(seed uint64) plan.Plan {
 	if chance("drain", 0.3) { // a load balancer's deregistration delay is 300 s by default
 		p.Drain = plan.Span(plan.NewRandom(seed, "how long to drain").Rate(float64(time.Second), float64(5*time.Minute)))
 	}
+	p.ScaleInWaits = drawScaleInWaits(seed)
 	if chance("latency", 0.5) {
 		p.Latency = plan.Span(plan.NewRandom(seed, "how much latency").Between(20*time.Millisecond, 300*time.Millisecond))
 	}

@@ -30,6 +30,7 @@ func drawGuarantees(seed uint64) plan.Plan {
 		Latency: plan.Span(s.Between(20*time.Millisecond, 300*time.Millisecond)),
 	}
 	p.UseDefaultStack()
+	p.ScaleInWaits = drawScaleInWaits(seed)
 	if s.Chance(longRun) {
 		p.Chaos = plan.Span(3 * time.Hour)
 	}

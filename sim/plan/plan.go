@@ -57,6 +57,8 @@ type Plan struct {
 
 	// Drain is how long an instance is Terminating before a hook holds it, as behind a load balancer.
 	Drain Span `json:"drain,omitempty"`
+	// ScaleInWaits says that a scale-in terminates a pending instance only after its launch has ended.
+	ScaleInWaits bool `json:"scale_in_waits,omitempty"`
 	// Latency is how long each call to AWS takes, except to the metadata service.
 	Latency Span `json:"latency,omitempty"`
 
@@ -130,6 +132,9 @@ func (p *Plan) Group() string {
 	}
 	if p.Drain > 0 {
 		s += fmt.Sprintf(", instances drain for %s", time.Duration(p.Drain).Round(time.Second))
+	}
+	if p.ScaleInWaits {
+		s += ", a scale-in waits for launches"
 	}
 	if p.Latency > 0 {
 		s += fmt.Sprintf(", AWS responds after %s", time.Duration(p.Latency).Round(time.Millisecond))

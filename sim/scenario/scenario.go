@@ -84,7 +84,7 @@ func wordsOf(line string) []string {
 
 // set reads a line that describes the group.
 //
-//	seed 7 | default-stack | hook | drain 30s | latency 100ms | wants 3.6 (or 3.5, which leads to 3.7 too; or 2.3, which leads to 3.0) | claim s3 | archive 15s | total-loss new | replace-unhealthy 2m | recover-after 5m | regions 2 | external 3 | routed | encrypted | late c 5m | launch 3 | cluster 3
+//	seed 7 | default-stack | hook | scale-in-waits | drain 30s | latency 100ms | wants 3.6 (or 3.5, which leads to 3.7 too; or 2.3, which leads to 3.0) | claim s3 | archive 15s | total-loss new | replace-unhealthy 2m | recover-after 5m | regions 2 | external 3 | routed | encrypted | late c 5m | launch 3 | cluster 3
 //
 // "cluster 3" is "launch 3" and "wait whole", without the lines that say how the cluster formed.
 func set(p *plan.Plan, words []string) error {
@@ -96,6 +96,9 @@ func set(p *plan.Plan, words []string) error {
 			return nil
 		case "default-stack":
 			p.UseDefaultStack()
+			return nil
+		case "scale-in-waits":
+			p.ScaleInWaits = true
 			return nil
 		case "routed":
 			p.Routed = true

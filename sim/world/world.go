@@ -175,6 +175,9 @@ func New(p plan.Plan, o Options, maxStale time.Duration) *World {
 		DrainDelay:       time.Duration(p.Drain),
 		MaxStale:         maxStale,
 		Fault:            func(c awsfake.Call) awsfake.Fault { return w.Faults.AWSCall(c) },
+
+		ScaleInAwaitsLaunch: p.ScaleInWaits,
+
 		Log: func(c awsfake.Call, err error) {
 			if strings.HasSuffix(c.Action, "SecurityGroupIngress") {
 				w.Network.applyRules()
