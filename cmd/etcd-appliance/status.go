@@ -109,8 +109,11 @@ func showStatus(ctx context.Context, c *command.Call, survey look.Surveyor) erro
 	if err := printStatus(c, v); err != nil {
 		return err
 	}
-	if !v.Healthy {
+	switch {
+	case !v.IsWhole():
 		return errNotHealthy
+	case !v.Healthy:
+		return errors.New("an application needs a new certificate")
 	}
 	return nil
 }

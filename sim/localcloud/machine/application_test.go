@@ -134,6 +134,8 @@ func (a *application) connects(t *testing.T) {
 	a.types(t, "", 1, "already gets certificates for the user web", "admit other --prefix /other/ --role "+applicationRole+" --stack apps")
 	a.onHost(t, "but only web.*exit 1", strings.Replace(step, "--user web", "--user wbe", 1))
 	a.onHost(t, "flag --owner.*exit 78", step+" --owner nonesuch")
+	a.onHost(t, "its renewal does not.*journalctl -u etcd-certificate-web.*exit 1", "echo AWS_PROFILE=none >/etc/default/etcd-certificate-web && "+step)
+	a.onHost(t, "exit 0", "rm /etc/default/etcd-certificate-web")
 	a.onHost(t, "renews it every 20 seconds.*exit 0", step+" --owner nobody >/root/web.env && cat /root/web.env")
 	a.onHost(t, "OK\nexit 0", etcdctlOfWeb+"put /web/a 1")
 }
@@ -153,7 +155,7 @@ func (a *application) raisesAlarm(t *testing.T) {
 	const warning = "certificate of the user web .* run (systemctl start etcd-certificate-web)"
 	a.onHost(t, "exit 0", "systemctl stop etcd-certificate-web.timer")
 	a.awaitStatus(t, "^An application needs a new certificate")
-	out := a.types(t, "", 1, warning, "status apps")
+	out := a.types(t, "", 1, warning+".*etcd-appliance: an application needs", "status apps")
 	a.types(t, "", 0, `"changes": true`, "update apps --env ETCD_APPLIANCE_LOG_LEVEL=debug --json")
 	var reasons []string
 	await(t, "the notification", func() bool {

@@ -30,6 +30,14 @@ func (b *Board) firstIssued() []issued.Certificate {
 	return list[:min(len(list), mostIssued)]
 }
 
+// firstDue returns the zero time unless a certificate is due.
+func (b *Board) firstDue(now time.Time) (due time.Time) {
+	if list := b.ClientCertificates(); len(list) > 0 && list[0].IsDue(now) {
+		due = list[0].Due()
+	}
+	return due
+}
+
 // ExpiryWarnings returns a text for each application whose certificate is due.
 func (s *Status) ExpiryWarnings() (list []string) {
 	for i := range s.ClientCertificates {

@@ -27,6 +27,11 @@ func TestSurvey_NamesApplicationWhoseCertificateIsDue(t *testing.T) {
 		if got := strings.Join(v.Problems, "\n"); !strings.Contains(got, c.want) || v.Healthy == isDue || (v.Verdict.Grade == Warn) != isDue {
 			t.Errorf("%s: the verdict is %+v with the problems %q, want %q", name, v.Verdict, got, c.want)
 		}
+		summary := b.Summary(b.Latest())
+		b.Issued(nil)
+		if (summary != b.Summary(b.Latest())) != isDue {
+			t.Errorf("%s: the status must be sent at once if, and only if, a warning ends", name)
+		}
 		// A standing report would hide every other problem for weeks.
 		if !v.IsWhole() || vitals.Problems != 0 || vitals.Expiring != countTrue(isDue) {
 			t.Errorf("%s: the cluster is whole: %t, with %+v", name, v.IsWhole(), vitals)

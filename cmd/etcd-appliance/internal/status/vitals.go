@@ -87,6 +87,7 @@ type Summary struct {
 	review, changing                 bool
 	reports, members, healthy        int
 	drift                            states.Fact
+	due                              time.Time // of the first application's certificate, once it has come
 }
 
 // Summary returns the summary of a snapshot.
@@ -98,7 +99,7 @@ func (b *Board) Summary(s *Snapshot) Summary {
 		s.Decision.To, s.takesWrites(now), ready, !f.Archive.Complete.IsZero(), f.Cluster.Upgrade.Lock.Owner != "",
 		f.Ending.Terminating == states.Yes, unserved, unserved && s.Ended.Sub(f.Service.Unserved) >= electing,
 		s.clients().Review, f.Changing(),
-		len(s.Decision.Reports), len(f.Cluster.Members), s.healthyVoters(), b.dns(s).Drift.Is,
+		len(s.Decision.Reports), len(f.Cluster.Members), s.healthyVoters(), b.dns(s).Drift.Is, b.firstDue(now),
 	}
 }
 
