@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/fault"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
@@ -188,6 +189,7 @@ func (s *shrinker) rest() {
 		func(p *plan.Plan) { p.Hook = false },
 		func(p *plan.Plan) { p.Drain = 0 },
 		func(p *plan.Plan) { p.Latency = 0 },
+		func(p *plan.Plan) { p.Answers = awsfake.Answers{} },
 		func(p *plan.Plan) { p.Newer = 0 },
 		func(p *plan.Plan) { p.Rekey = 0 },
 		func(p *plan.Plan) { p.Long = false },
@@ -226,7 +228,7 @@ func lastFault(p *plan.Plan) (last plan.Span) {
 }
 
 func samePlan(a, b *plan.Plan) bool {
-	return a.Stack == b.Stack && a.Archive == b.Archive && a.Hook == b.Hook && a.Drain == b.Drain && a.Latency == b.Latency && a.Newer == b.Newer && a.Rekey == b.Rekey && a.Long == b.Long && a.Claim == b.Claim && a.Nodes == b.Nodes && a.Chaos == b.Chaos && a.Quiet == b.Quiet
+	return a.Stack == b.Stack && a.Archive == b.Archive && a.Hook == b.Hook && a.Drain == b.Drain && a.Latency == b.Latency && a.Answers == b.Answers && a.Newer == b.Newer && a.Rekey == b.Rekey && a.Long == b.Long && a.Claim == b.Claim && a.Nodes == b.Nodes && a.Chaos == b.Chaos && a.Quiet == b.Quiet
 }
 
 // dropArchive also turns the automatic restore off. Without an archive it can only fail, which would

@@ -37,7 +37,7 @@ func (a *AutoScalingClient) StartInstanceRefresh(ctx context.Context, in *autosc
 		}
 		refresh.Warmup = time.Duration(aws.ToInt32(p.InstanceWarmup)) * time.Second
 		if d := in.DesiredConfiguration; d != nil && d.LaunchTemplate != nil {
-			refresh.TemplateVersion = orText(aws.ToString(d.LaunchTemplate.Version), refresh.TemplateVersion)
+			refresh.TemplateVersion, refresh.isDesired = orText(aws.ToString(d.LaunchTemplate.Version), refresh.TemplateVersion), true
 		}
 		r.touch()
 		r.startRefresh(g, refresh, aws.ToBool(p.SkipMatching))
@@ -125,6 +125,9 @@ func (r *Refresh) describe(group string) types.InstanceRefresh {
 	}
 	if r.Instances > 0 {
 		out.PercentageComplete = aws.Int32(int32(100 * (r.Instances - r.Left) / r.Instances))
+	}
+	if r.isDesired {
+		out.DesiredConfiguration = &types.DesiredConfiguration{LaunchTemplate: &types.LaunchTemplateSpecification{Version: aws.String(r.TemplateVersion)}}
 	}
 	if !r.EndedAt.IsZero() {
 		out.EndTime = aws.Time(r.EndedAt.UTC().Truncate(time.Second))

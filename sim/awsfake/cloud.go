@@ -12,6 +12,8 @@ type Options struct {
 	Zones  []string         // availability zones, default the region's a, b and c
 	Seed   uint64           // makes the identifiers of two clouds differ
 
+	Answers Answers
+
 	LaunchDelay       time.Duration // pending -> running, and the length of a reboot
 	ShutdownDelay     time.Duration // shutting-down -> terminated, stopping -> stopped
 	TerminatedVisible time.Duration // how long a terminated instance is still described, default 1 h

@@ -88,7 +88,7 @@ func (c *Cloud) reconcile(g *Group, at time.Time) {
 	c.checkHealth(g, at)
 	c.followCancel(g, at)
 	stay, total := len(c.stay(g)), len(c.active(g))
-	_, high := g.room()
+	high := c.ceiling(g)
 	for missing := g.Desired - stay; missing > 0 && (total < high || total == stay) && !g.suspended("Launch"); missing-- {
 		if !c.launch(g, at) {
 			g.reconcileAt = sooner(g.reconcileAt, at.Add(c.opt.LaunchRetry))
@@ -109,11 +109,11 @@ func (c *Cloud) reconcile(g *Group, at time.Time) {
 }
 
 // checkHealth marks members that do not run, and replaces unhealthy ones. The
-// group knows EC2's status only; SetInstanceHealth reports everything else. Health checks begin after
+// group knows EC2's status only; SetInstanceHealth reports everything else. The grace period begins after
 // the launching hook (https://docs.aws.amazon.com/autoscaling/ec2/userguide/lifecycle-hooks-overview.html).
 func (c *Cloud) checkHealth(g *Group, at time.Time) {
 	for _, i := range c.members(g.Name) {
-		if i.Lifecycle == Standby || i.Lifecycle == pendingWait {
+		if i.Lifecycle == Standby || i.Lifecycle == pendingWait && !c.opt.Answers.ChecksLaunches {
 			continue
 		}
 		if !i.downAt.IsZero() && !g.suspended("HealthCheck") {
@@ -133,7 +133,8 @@ func (c *Cloud) checkHealth(g *Group, at time.Time) {
 // wants its replacement first and it still runs
 // (https://docs.aws.amazon.com/autoscaling/ec2/userguide/instance-maintenance-policy-overview-and-considerations.html).
 func (c *Cloud) replaceUnhealthy(g *Group, i *Instance, at time.Time) {
-	if g.Maintenance.launchFirst() && i.State == Running {
+	waits := c.opt.Answers.Unhealthy != Immediately && i.Lifecycle != pendingWait
+	if waits && g.Maintenance.launchFirst() && i.State == Running {
 		i.outgoing = true
 		return
 	}

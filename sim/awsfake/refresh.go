@@ -20,6 +20,9 @@ type Refresh struct {
 	Left            int           // of them not yet gone
 	StartedAt       time.Time
 	EndedAt         time.Time // zero until then
+
+	isDesired bool     // TemplateVersion is from a desired configuration
+	protected []string // the instances that were protected from scale-in at the start
 }
 
 // refreshing is the current refresh; nil if there is none.
@@ -36,6 +39,9 @@ func (c *Cloud) startRefresh(g *Group, r Refresh, skipMatching bool) {
 		if !skipMatching || i.TemplateVersion != r.TemplateVersion {
 			i.outgoing = true
 			r.Instances++
+		}
+		if i.Protected {
+			r.protected = append(r.protected, i.ID)
 		}
 	}
 	r.Left = r.Instances

@@ -51,6 +51,21 @@ func (g *Group) room() (low, high int) {
 	return g.Desired, g.Max + max(1, g.Max/10)
 }
 
+// ceiling returns how many instances a group can have while it replaces some. The maximum
+// percentage is of those that are "in service and healthy, or pending" (API_InstanceMaintenancePolicy).
+func (c *Cloud) ceiling(g *Group) int {
+	_, high := g.room()
+	if c.opt.Answers.Unhealthy != Together || !g.Maintenance.launchFirst() {
+		return high
+	}
+	for _, i := range c.active(g) {
+		if i.Health != "Healthy" {
+			high++
+		}
+	}
+	return min(high, g.Max)
+}
+
 // stay are the members that count and are not being replaced.
 func (c *Cloud) stay(g *Group) []*Instance {
 	return slices.DeleteFunc(c.active(g), func(i *Instance) bool { return i.outgoing })
@@ -62,11 +77,16 @@ func (c *Cloud) stay(g *Group) []*Instance {
 func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 	low, _ := g.room()
 	var warmup time.Duration
-	if r := g.refreshing(); r != nil {
+	order, r := c.active(g), g.refreshing()
+	if r != nil {
 		warmup = r.Warmup
 	}
-	for _, i := range c.active(g) {
-		if !i.outgoing || i.Protected && i.Health == "Healthy" || g.suspended("Terminate") || g.suspended("Launch") {
+	if r != nil && c.opt.Answers.RefreshesNewest {
+		slices.Reverse(order)
+	}
+	for _, i := range order {
+		isProtected := i.Protected && (r == nil || !c.opt.Answers.IgnoresLateProtection || slices.Contains(r.protected, i.ID))
+		if !i.outgoing || isProtected && i.Health == "Healthy" || g.suspended("Terminate") || g.suspended("Launch") {
 			continue
 		}
 		ready := 0
@@ -90,9 +110,11 @@ func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 }
 
 // makeRoom terminates an unhealthy instance that takes the room of the next replacement, once all
-// earlier replacements are in service. That does not lower the healthy share. AWS does not document
-// this case; without it, a group would never replace two such instances.
+// earlier replacements are in service. That does not lower the healthy share. See [InTurn].
 func (c *Cloud) makeRoom(g *Group, at time.Time) {
+	if c.opt.Answers.Unhealthy == Together {
+		return
+	}
 	_, high := g.room()
 	active := c.active(g)
 	pending := slices.ContainsFunc(active, func(i *Instance) bool { return i.Lifecycle != "InService" })

@@ -2,6 +2,7 @@ package awsfake_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
+
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 )
 
 // counts are the smallest and largest numbers of instances in service and in all
@@ -106,5 +109,62 @@ func TestBoundsAreChecked(t *testing.T) {
 		_, err := w.AutoScaling("test").UpdateAutoScalingGroup(ctx, &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: aws.String("etcd"),
 			InstanceMaintenancePolicy: &types.InstanceMaintenancePolicy{MinHealthyPercentage: &b[0], MaxHealthyPercentage: &b[1]}})
 		expect(t, fmt.Sprint(b), code(err), "ValidationError")
+	}
+}
+
+// Two of three instances fail.
+func TestAnswers_SeveralUnhealthy(t *testing.T) {
+	for _, c := range []struct {
+		answer      awsfake.Unhealthy
+		maximum     int32
+		first, last string
+	}{
+		{awsfake.InTurn, 4, "InService InService InService Pending", "Healthy Healthy Healthy"},
+		{awsfake.Together, 4, "InService InService InService Pending", "Unhealthy Unhealthy Healthy Healthy"},
+		{awsfake.Together, 6, "InService InService InService Pending Pending", "Healthy Healthy Healthy"},
+		{awsfake.Immediately, 4, "Terminating Terminating InService Pending Pending", "Healthy Healthy Healthy"},
+	} {
+		w, name := newWorld(t, 3, nil), fmt.Sprintf("%q up to %d", c.answer, c.maximum)
+		w.SetAnswers(awsfake.Answers{Unhealthy: c.answer})
+		w.sleep(time.Minute)
+		maintain(t, w, 100, 134)
+		_, err := w.AutoScaling("test").UpdateAutoScalingGroup(ctx, &autoscaling.UpdateAutoScalingGroupInput{
+			AutoScalingGroupName: aws.String("etcd"), MaxSize: &c.maximum,
+		})
+		must(t, err)
+		w.FailHealthCheck(w.Instances()[0].ID, time.Hour)
+		w.FailHealthCheck(w.Instances()[1].ID, time.Hour)
+		expect(t, name, w.lifecycle(), c.first)
+		w.sleep(30 * time.Minute)
+		var health []string
+		for _, i := range w.Instances() {
+			if i.Lifecycle != "" {
+				health = append(health, i.Health)
+			}
+		}
+		expect(t, name, strings.Join(health, " "), c.last)
+	}
+}
+
+// The refresh has started when the oldest instance is protected.
+func TestAnswers_Refresh(t *testing.T) {
+	for answers, want := range map[awsfake.Answers]int{{}: 1, {IgnoresLateProtection: true}: 0, {RefreshesNewest: true}: 2} {
+		w := newWorld(t, 3, nil)
+		w.SetAnswers(answers)
+		w.sleep(time.Minute)
+		maintain(t, w, 100, 134)
+		client, name := w.AutoScaling("test"), aws.String("etcd")
+		_, err := client.StartInstanceRefresh(ctx, &autoscaling.StartInstanceRefreshInput{AutoScalingGroupName: name})
+		must(t, err)
+		_, err = client.SetInstanceProtection(ctx, &autoscaling.SetInstanceProtectionInput{
+			AutoScalingGroupName: name, InstanceIds: []string{w.Instances()[0].ID}, ProtectedFromScaleIn: aws.Bool(true),
+		})
+		must(t, err)
+		for range 600 {
+			if w.sleep(time.Second); strings.Contains(w.lifecycle(), "Terminating") {
+				break
+			}
+		}
+		expect(t, fmt.Sprintf("%+v", answers), slices.Index(strings.Fields(w.lifecycle()), "Terminating"), want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -98,6 +99,7 @@ func drawAny(seed uint64) plan.Plan {
 	if chance("latency", 0.5) {
 		p.Latency = plan.Span(plan.NewRandom(seed, "how much latency").Between(20*time.Millisecond, 300*time.Millisecond))
 	}
+	p.Answers = drawAnswers(seed)
 	p.Long = p.Newer > 0 && !p.Old && chance("long", 0.4)
 	if p.Nodes > 1 && !p.Old && p.Regions < 2 && chance("rekey", 0.15) {
 		p.Rekey = plan.Span(plan.NewRandom(seed, "when to rekey").Between(time.Minute, time.Duration(p.Chaos)))
@@ -111,6 +113,15 @@ func drawAny(seed uint64) plan.Plan {
 		p.Loss = states.NewOnTotalLoss
 	}
 	return p
+}
+
+// drawAnswers draws how Auto Scaling behaves. No simulated instance is protected from scale-in.
+func drawAnswers(seed uint64) awsfake.Answers {
+	s := plan.NewRandom(seed, "answers")
+	return awsfake.Answers{
+		Unhealthy:      []awsfake.Unhealthy{awsfake.InTurn, awsfake.Together, awsfake.Immediately}[s.Below(3)],
+		ChecksLaunches: s.Chance(0.5), RefreshesNewest: s.Chance(0.5),
+	}
 }
 
 // drawMigration lets the group join an existing cluster. Some operators finish only after the last fault.

@@ -27,7 +27,7 @@ func drawGuarantees(seed uint64) plan.Plan {
 	p := plan.Plan{
 		Seed: seed, Tier: plan.Guarantees, Nodes: 3, Recover: plan.Span(defaultstack.RecoverAfter),
 		Chaos: plan.Span(s.Between(15*time.Minute, 30*time.Minute)), Quiet: plan.Span(3 * time.Minute),
-		Latency: plan.Span(s.Between(20*time.Millisecond, 300*time.Millisecond)),
+		Latency: plan.Span(s.Between(20*time.Millisecond, 300*time.Millisecond)), Answers: drawAnswers(seed),
 	}
 	p.UseDefaultStack()
 	p.ScaleInWaits = drawScaleInWaits(seed)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -61,6 +62,9 @@ type Plan struct {
 	ScaleInWaits bool `json:"scale_in_waits,omitempty"`
 	// Latency is how long each call to AWS takes, except to the metadata service.
 	Latency Span `json:"latency,omitempty"`
+
+	// Answers are how Auto Scaling behaves where that is not documented.
+	Answers awsfake.Answers `json:"answers,omitzero"`
 
 	// Stack says that the group is as the CloudFormation template creates it: encrypted, with the
 	// maintenance policy, and with the timeouts of its hooks. See [Plan.UseDefaultStack].
@@ -138,6 +142,9 @@ func (p *Plan) Group() string {
 	}
 	if p.Latency > 0 {
 		s += fmt.Sprintf(", AWS responds after %s", time.Duration(p.Latency).Round(time.Millisecond))
+	}
+	if p.Answers != (awsfake.Answers{}) {
+		s += fmt.Sprintf(", Auto Scaling with %+v", p.Answers)
 	}
 	if p.Replace > 0 {
 		s += ", unhealthy instances are replaced"

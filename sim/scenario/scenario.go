@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/fault"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
@@ -84,7 +85,7 @@ func wordsOf(line string) []string {
 
 // set reads a line that describes the group.
 //
-//	seed 7 | default-stack | hook | scale-in-waits | drain 30s | latency 100ms | wants 3.6 (or 3.5, which leads to 3.7 too; or 2.3, which leads to 3.0) | claim s3 | archive 15s | total-loss new | replace-unhealthy 2m | recover-after 5m | regions 2 | external 3 | routed | encrypted | late c 5m | launch 3 | cluster 3
+//	seed 7 | default-stack | hook | scale-in-waits | drain 30s | latency 100ms | unhealthy together (or immediately) | wants 3.6 (or 3.5, which leads to 3.7 too; or 2.3, which leads to 3.0) | claim s3 | archive 15s | total-loss new | replace-unhealthy 2m | recover-after 5m | regions 2 | external 3 | routed | encrypted | late c 5m | launch 3 | cluster 3
 //
 // "cluster 3" is "launch 3" and "wait whole", without the lines that say how the cluster formed.
 func set(p *plan.Plan, words []string) error {
@@ -139,6 +140,10 @@ func setTo(p *plan.Plan, what, value string) (err error) {
 		p.Drain, err = span(value)
 	case "latency":
 		p.Latency, err = span(value)
+	case "unhealthy":
+		if p.Answers.Unhealthy = awsfake.Unhealthy(value); value != string(awsfake.Together) && value != string(awsfake.Immediately) {
+			err = fmt.Errorf("want %s or %s", awsfake.Together, awsfake.Immediately)
+		}
 	case "recover-after":
 		p.Recover, err = span(value)
 	case "archive": // every so often; a total loss is then restored, as by default

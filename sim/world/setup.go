@@ -53,6 +53,11 @@ func (w *World) Launch() {
 func (w *World) createGroup(in *autoscaling.CreateAutoScalingGroupInput) error {
 	launching, terminating := defaultstack.Launching(), defaultstack.Terminating()
 	if w.Plan.Stack {
+		largest := int(*in.MaxSize) // faults and scripts resize the group without an update of the stack
+		if w.Plan.Tier == plan.Guarantees {
+			largest = int(*in.DesiredCapacity)
+		}
+		in.MaxSize = aws.Int32(int32(defaultstack.MaxSize(largest)))
 		in.TerminationPolicies = defaultstack.TerminationPolicies()
 		in.InstanceMaintenancePolicy = &astypes.InstanceMaintenancePolicy{
 			MinHealthyPercentage: aws.Int32(defaultstack.MinHealthyPercentage),

@@ -168,6 +168,7 @@ func New(p plan.Plan, o Options, maxStale time.Duration) *World {
 		Now:              w.Time,
 		Seed:             p.Seed,
 		Operator:         Operator,
+		Answers:          p.Answers,
 		LaunchDelay:      5 * time.Second,
 		ShutdownDelay:    ShutdownDelay,
 		HealthCheckDelay: 20 * time.Second,

@@ -24,6 +24,9 @@ const MinHealthyPercentage = 100
 // MaxHealthyPercentage returns the share of the desired capacity that permits one more instance.
 func MaxHealthyPercentage(desired int) int { return 100 + (100+desired-1)/desired }
 
+// MaxSize returns the maximum size of the group, which has room for a replacement of every instance.
+func MaxSize(desired int) int { return 2 * desired }
+
 // TerminationPolicies returns how the group picks a surplus instance within an availability zone.
 func TerminationPolicies() []string { return []string{"NewestInstance"} }
 

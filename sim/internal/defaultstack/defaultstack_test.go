@@ -77,6 +77,9 @@ func TestDefaultStack_EqualsTheTemplate(t *testing.T) {
 			if group.Maintenance != policy {
 				t.Errorf("the template has the maintenance policy %+v, defaultstack %+v", group.Maintenance, policy)
 			}
+			if want := defaultstack.MaxSize(size); group.Max != want {
+				t.Errorf("the template has the maximum size %d, defaultstack %d", group.Max, want)
+			}
 			if want := defaultstack.TerminationPolicies(); !slices.Equal(group.Termination, want) {
 				t.Errorf("the template has the termination policies %q, defaultstack %q", group.Termination, want)
 			}

@@ -359,7 +359,7 @@ func (m moto) checkKey(t *testing.T, alias, signer string) {
 // check checks what both kinds of stacks have in common.
 func (s *stack) check(t *testing.T, v Values, clients ...string) {
 	t.Helper()
-	if s.group != v.Group || s.size != 3 || s.maxSize != 4 { // one additional instance during a replacement
+	if s.group != v.Group || s.size != 3 || s.maxSize != 6 {
 		t.Errorf("group %s of %d instances, at most %d", s.group, s.size, s.maxSize)
 	}
 	if s.tokens != "required" {

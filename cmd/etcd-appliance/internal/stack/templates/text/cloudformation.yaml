@@ -281,14 +281,13 @@ Rules:
         AssertDescription: Without CloudWatch there are no alarms. Leave AlarmEmail and AlarmTopic empty
 
 Mappings:
-  # Limits for one additional instance during a replacement: the new instance
-  # joins before the old one is terminated. One limit is a percentage. The other
-  # is the maximum size of the group, because AWS does not document that a
-  # replacement may exceed it.
+  # A new instance joins before the old one is terminated. The percentage permits
+  # one more healthy instance. The maximum size has room for all replacements,
+  # because the group may keep unhealthy instances until those are in service.
   OneMore:
     "1": {Percent: 200, Instances: 2}
-    "3": {Percent: 134, Instances: 4}
-    "5": {Percent: 120, Instances: 6}
+    "3": {Percent: 134, Instances: 6}
+    "5": {Percent: 120, Instances: 10}
 
 Conditions:
   MakeZone: !Equals [!Ref HostedZoneId, ""]

@@ -195,7 +195,7 @@ Resources:
         Version: {"Fn::GetAtt": [LaunchTemplate, LatestVersionNumber]}
       VPCZoneIdentifier: {"Fn::FindInMap": [ServerSubnets, {Ref: "AWS::Region"}, Subnets]}
       MinSize: 3
-      MaxSize: 4 # one additional instance during a replacement
+      MaxSize: 6 # unhealthy instances may stay until all are replaced
       DesiredCapacity: 3
       HealthCheckType: EC2
       HealthCheckGracePeriod: 0

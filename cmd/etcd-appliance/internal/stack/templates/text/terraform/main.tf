@@ -463,7 +463,7 @@ resource "aws_autoscaling_group" "cluster" {
   name                      = local.name
   vpc_zone_identifier       = var.subnet_ids
   min_size                  = var.instance_count
-  max_size                  = var.instance_count + 1 # during a replacement
+  max_size                  = var.instance_count * 2 # unhealthy instances may stay until all are replaced
   desired_capacity          = var.instance_count
   health_check_type         = "EC2" # never ELB: without a quorum, it would terminate every member
   health_check_grace_period = 0
