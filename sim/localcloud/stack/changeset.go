@@ -23,6 +23,8 @@ type changeSet struct {
 	parameters []types.Parameter
 	changes    []types.Change
 	wasRead    bool
+	wasTried   bool
+	version    string // of the launch template, to which a rollback returns; empty: it creates one
 }
 
 // recreating has createOnlyProperties (Always) and conditionalCreateOnlyProperties of the resource

@@ -169,6 +169,10 @@ func createLaunchTemplate(s *Stack, id string) (attributes, error) {
 }
 
 func updateLaunchTemplate(s *Stack, id string) error {
+	if s.reused != "" {
+		s.resources[id]["LatestVersionNumber"] = s.reused
+		return nil
+	}
 	data, err := s.launchTemplateData(id)
 	if err != nil {
 		return err
@@ -252,24 +256,35 @@ func updateGroup(s *Stack, id string) error {
 	if len(policies) == 0 {
 		policies = []string{"Default"}
 	}
+	refresh, template := &autoscaling.StartInstanceRefreshInput{AutoScalingGroupName: name}, p.launchTemplate()
+	s.refresh = ""
+	if s.versions.ByRefresh {
+		refresh.DesiredConfiguration, template = &astypes.DesiredConfiguration{LaunchTemplate: template}, nil
+	}
 	if _, err := client.UpdateAutoScalingGroup(s.ctx, &autoscaling.UpdateAutoScalingGroupInput{
-		AutoScalingGroupName: name, LaunchTemplate: p.launchTemplate(), InstanceMaintenancePolicy: p.maintenance(), TerminationPolicies: policies,
+		AutoScalingGroupName: name, LaunchTemplate: template, InstanceMaintenancePolicy: p.maintenance(), TerminationPolicies: policies,
 		MinSize: p.number("MinSize"), MaxSize: p.number("MaxSize"), DesiredCapacity: p.number("DesiredCapacity"),
 	}); err != nil || s.resources[id]["version"] == *p.launchTemplate().Version {
 		return err
 	}
-	s.resources[id]["version"] = *p.launchTemplate().Version
 	policy, err := s.value(field(field(&s.template.Resources, id), "UpdatePolicy"))
 	if err != nil {
 		return err
 	}
 	fields, _ := policy.(map[string]any)
 	preferences := properties(fields).fields("AutoScalingInstanceRefresh").fields("Preferences")
-	_, err = client.StartInstanceRefresh(s.ctx, &autoscaling.StartInstanceRefreshInput{AutoScalingGroupName: name, Preferences: &astypes.RefreshPreferences{
+	refresh.Preferences = &astypes.RefreshPreferences{
 		MinHealthyPercentage: preferences.number("MinHealthyPercentage"), MaxHealthyPercentage: preferences.number("MaxHealthyPercentage"),
 		InstanceWarmup: preferences.number("InstanceWarmup"),
-	}})
-	return err
+		// Unlike in the API, it is on by default (TemplateReference/aws-attribute-updatepolicy.html).
+		SkipMatching: aws.Bool(aws.ToString(preferences.text("SkipMatching")) != "false"),
+	}
+	started, err := client.StartInstanceRefresh(s.ctx, refresh)
+	if err != nil {
+		return err
+	}
+	s.resources[id]["version"], s.refresh = *p.launchTemplate().Version, *started.InstanceRefreshId
+	return nil
 }
 
 // properties are the evaluated properties of a resource, or a part of them.

@@ -45,6 +45,7 @@ type deployment struct {
 	lastGood   *changeSet // what a rollback returns to
 	failure    error      // ends the wait for a resource of the running update
 	cancel     Cancel
+	versions   Versions
 	stop       func() // cancels the running operation, and waits for it
 }
 

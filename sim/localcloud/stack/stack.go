@@ -30,6 +30,11 @@ type Stack struct {
 	suffix  string                     // of generated names
 	created func(id string, err error) // may be nil
 	isPlan  bool                       // nothing is created
+
+	// These are of the running update.
+	versions Versions
+	reused   string // the version of the launch template that it takes instead of a new one
+	refresh  string // the ID of the refresh that it has started for its group
 }
 
 // attributes are the results of Fn::GetAtt for a resource. The attribute Ref is the result of Ref.

@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -22,6 +23,10 @@ func (v *Service) ExecuteChangeSet(_ context.Context, in *cfn.ExecuteChangeSetIn
 		clear(d.changeSets)
 		before := &Stack{Name: d.engine.Name, aws: v.AWS, template: d.engine.template, parameters: d.engine.parameters, creating: map[string]bool{}}
 		d.lastGood, d.failure = &changeSet{next: before, text: d.text, parameters: d.Parameters}, nil
+		d.engine.versions = d.versions
+		if d.versions.Reused {
+			d.lastGood.version = d.engine.resources["Group"]["version"]
+		}
 		d.text, d.Parameters, d.LastUpdatedTime = c.text, c.parameters, aws.Time(time.Now())
 		v.begin(d, types.StackStatusUpdateInProgress, func(d *deployment) types.StackStatus {
 			err := v.update(d, c)
@@ -57,11 +62,12 @@ func (v *Service) CancelUpdateStack(_ context.Context, in *cfn.CancelUpdateStack
 // Cancel is what CancelUpdateStack does to an instance refresh, which AWS does not document.
 type Cancel int
 
-// The rollback starts once the refresh has ended.
+// The rollback starts once the refresh has ended, except with CancelLeavesRefresh.
 const (
-	CancelImmediately Cancel = iota // the launching instance is a surplus from then on
-	CancelAfterLaunch               // the default of CancelInstanceRefresh
-	CancelNever                     // the refresh continues
+	CancelImmediately   Cancel = iota // the launching instance is a surplus from then on
+	CancelAfterLaunch                 // the default of CancelInstanceRefresh
+	CancelNever                       // the refresh continues
+	CancelLeavesRefresh               // it continues too, and the rollback fails because it cannot start its own
 )
 
 // SetCancel chooses how a stack cancels a refresh.
@@ -69,6 +75,23 @@ func (v *Service) SetCancel(stack string, how Cancel) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.find(stack).cancel = how
+}
+
+// Versions is how a stack gives its group another version of the launch template, which AWS does
+// not document.
+type Versions struct {
+	// ByRefresh passes it as the refresh's desired configuration, so the group has it only afterwards.
+	ByRefresh bool
+	// Reused lets a rollback return to the earlier version. Otherwise it creates another, and so also
+	// replaces the instances that the update has not reached.
+	Reused bool
+}
+
+// SetVersions chooses that for the next updates of a stack.
+func (v *Service) SetVersions(stack string, how Versions) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.find(stack).versions = how
 }
 
 // FailRefresh fails the instance refresh for which a stack waits. Auto Scaling does that after it has
@@ -90,8 +113,7 @@ func (v *Service) ContinueUpdateRollback(_ context.Context, in *cfn.ContinueUpda
 	})
 }
 
-// rollBack is an update to the earlier template and parameters. So the launch template gets yet
-// another version, and the group replaces all instances, also those that the update has not reached.
+// rollBack is an update to the earlier template and parameters.
 func (v *Service) rollBack(d *deployment) types.StackStatus {
 	v.mu.Lock()
 	c := d.lastGood
@@ -111,6 +133,10 @@ func (v *Service) rollBack(d *deployment) types.StackStatus {
 func (v *Service) update(d *deployment, c *changeSet) error {
 	s, old := d.engine, d.engine.template
 	uncertain := s.uncertain(c.changes)
+	if c.wasTried { // the properties are already those that the attempt has failed to set
+		clear(uncertain)
+	}
+	c.wasTried, s.reused = true, c.version
 	s.template, s.parameters = c.next.template, maps.Clone(c.next.parameters)
 	defer func() { s.template = c.next.template }()
 	for _, change := range c.changes {
@@ -164,7 +190,8 @@ func (s *Stack) modify(id string, replaces bool) (err error) {
 	return err
 }
 
-// awaitGroup waits until a group has its size and its refresh has ended.
+// awaitGroup waits until a group has its size and its refresh has ended. To cancel that refresh
+// reverts the update (TemplateReference/aws-attribute-updatepolicy.html).
 func (v *Service) awaitGroup(d *deployment, name string) error {
 	s := d.engine
 	client := autoscaling.NewFromConfig(s.aws)
@@ -172,6 +199,9 @@ func (v *Service) awaitGroup(d *deployment, name string) error {
 		v.mu.Lock()
 		failure, how := d.failure, d.cancel
 		v.mu.Unlock()
+		if errors.Is(failure, errCanceled) && how == CancelLeavesRefresh {
+			return true, failure
+		}
 		if errors.Is(failure, errRefresh) || failure != nil && how != CancelNever {
 			_, _ = client.CancelInstanceRefresh(s.ctx, &autoscaling.CancelInstanceRefreshInput{ // there may be none
 				AutoScalingGroupName: &name, WaitForTransitioningInstances: aws.Bool(how == CancelAfterLaunch),
@@ -182,8 +212,12 @@ func (v *Service) awaitGroup(d *deployment, name string) error {
 		if err = errors.Join(err, failed); err != nil {
 			return false, err
 		}
-		if all := refreshes.InstanceRefreshes; len(all) > 0 && all[0].EndTime == nil {
+		switch all := refreshes.InstanceRefreshes; {
+		case len(all) == 0:
+		case all[0].EndTime == nil:
 			return false, nil
+		case *all[0].InstanceRefreshId == s.refresh && all[0].Status != astypes.InstanceRefreshStatusSuccessful:
+			failure = cmp.Or(failure, errCanceled)
 		}
 		return failure != nil || isFull, failure
 	})

@@ -214,8 +214,12 @@ func (d *desk) awaitStatus(healthy bool) {
 func (d *desk) failNextVersion() {
 	d.cloud.Do(func(c *awsfake.Cloud) {
 		g, _ := c.Group(groupName)
-		n, _ := strconv.Atoi(g.TemplateVersion)
-		d.badVersion.Store(strconv.Itoa(n + 1))
+		n := 0
+		for exists := true; exists; { // a rollback can return the group to an earlier one
+			n++
+			_, exists = c.LaunchedFrom(awsfake.Instance{Zone: g.Zones[0], Template: g.Template, TemplateVersion: strconv.Itoa(n)})
+		}
+		d.badVersion.Store(strconv.Itoa(n))
 	})
 }
 

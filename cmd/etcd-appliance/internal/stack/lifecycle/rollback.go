@@ -49,32 +49,60 @@ func (t *trial) failure(g *group, seen []event) *event {
 // or once a launch has failed.
 func (s *Session) followUpdate(ctx context.Context, before *stack, cancels bool) (*progress, error) {
 	var t trial
-	r, mayProtect := &rollback{Session: s}, false
+	r, isCanceled := &rollback{Session: s}, false
 	p, err := s.follow(ctx, before, func(ctx context.Context, p *progress) error {
 		switch state := p.stack.StackStatus; {
-		case state == types.StackStatusUpdateRollbackInProgress, state == types.StackStatusUpdateInProgress && r.isCanceled:
-			mayProtect = true
-			return r.step(ctx, p.stack)
+		case state == types.StackStatusUpdateRollbackInProgress:
+			_, err := r.step(ctx, p.stack)
+			return err
 		case state != types.StackStatusUpdateInProgress:
 			return nil
 		}
-		g, err := s.groupOf(ctx, p.stack)
-		if err != nil {
-			return err
-		}
 		if !cancels && p.cause == nil {
+			g, err := s.groupOf(ctx, p.stack)
+			if err != nil {
+				return err
+			}
 			if p.cause = t.failure(g, p.seen); p.cause == nil {
 				return nil
 			}
 			s.say("A new instance has failed, so the update is rolled back.")
 		}
-		mayProtect = true
-		return r.cancel(ctx, p.stack, g)
+		if isFree, err := r.step(ctx, p.stack); !isFree || isCanceled {
+			return err
+		}
+		_, err := cloudformation.NewFromConfig(s.aws).CancelUpdateStack(ctx, &cloudformation.CancelUpdateStackInput{StackName: p.stack.StackId})
+		if err != nil && !hasCode(err, "ValidationError") { // a canceled refresh starts the rollback too
+			return fmt.Errorf("cancel the update: %w", err)
+		}
+		isCanceled = true
+		return nil
 	})
-	if mayProtect {
+	if !r.begun.IsZero() {
 		r.close(ctx, p.stack)
 	}
+	if err == nil && r.canceled != "" && p.stack.StackStatus == types.StackStatusUpdateComplete {
+		err = refuse("run update with the earlier values", "the instance refresh of %s was canceled, but the stack keeps the new settings", p.stack.name)
+	}
 	return p, err
+}
+
+// repeat starts a rollback again that has failed, once no refresh is in its way.
+func (r *rollback) repeat(ctx context.Context, k *stack) error {
+	err := r.await(ctx, func(ctx context.Context) (bool, error) {
+		now, err := r.describe(ctx, aws.ToString(k.StackId))
+		if now == nil || now.StackStatus != k.StackStatus { // CloudFormation then says why it refuses
+			return err == nil, err
+		}
+		return r.step(ctx, now)
+	})
+	if err == nil {
+		_, err = cloudformation.NewFromConfig(r.aws).ContinueUpdateRollback(ctx, &cloudformation.ContinueUpdateRollbackInput{StackName: k.StackId})
+	}
+	if err != nil {
+		return fmt.Errorf("continue the rollback: %w", err)
+	}
+	return nil
 }
 
 // endProtection completes a command that was killed, unless a rollback may still need the protection.
@@ -148,8 +176,10 @@ func (s *Session) cancelUpdate(ctx context.Context, name string) error {
 		return nil
 	}
 	if k.StackStatus == types.StackStatusUpdateRollbackFailed {
-		if _, err := cloudformation.NewFromConfig(s.aws).ContinueUpdateRollback(ctx, &cloudformation.ContinueUpdateRollbackInput{StackName: k.StackId}); err != nil {
-			return fmt.Errorf("continue the rollback: %w", err)
+		r := &rollback{Session: s}
+		defer r.close(ctx, k)
+		if err := r.repeat(ctx, k); err != nil {
+			return err
 		}
 	}
 	p, err := s.followUpdate(ctx, k, true)

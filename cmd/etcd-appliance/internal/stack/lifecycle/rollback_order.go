@@ -9,7 +9,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
-	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
@@ -31,12 +30,11 @@ const (
 // as long as there is a worse one.
 type rollback struct {
 	*Session
-	begun      time.Time
-	isCanceled bool     // by this command
-	canceled   string   // the update's refresh, if this command has canceled it
-	inFlight   []string // the launches for which a canceled refresh waits
-	ended      []string // by this command; the group can show that later
-	isDenied   bool     // the caller may only follow
+	begun       time.Time
+	canceled    string   // the update's refresh, if this command has canceled it
+	inFlight    []string // the launches for which a canceled refresh waits
+	ended       []string // by this command; the group can show that later
+	onlyFollows bool     // there is no group, or the caller may not change it
 }
 
 // moment is what a step of a rollback sees.
@@ -44,45 +42,17 @@ type moment struct {
 	at         time.Time
 	group      *group
 	refresh    astypes.InstanceRefresh // the newest; zero if there is none
-	isUpdating bool                    // CloudFormation has not begun the rollback
+	isUpdating bool                    // CloudFormation has not begun the rollback, or has given it up
 	view       *cluster.View           // nil if there is none
 }
 
-// cancel starts the rollback, unless the update has ended meanwhile.
-func (r *rollback) cancel(ctx context.Context, k *stack, g *group) error {
-	refresh, err := r.newestRefresh(ctx, g)
-	if err == nil {
-		err = r.protect(ctx, g)
-	}
-	if err = r.unlessDenied(ctx, k, err); err != nil {
-		return err
-	}
-	_, err = cloudformation.NewFromConfig(r.aws).CancelUpdateStack(ctx, &cloudformation.CancelUpdateStackInput{StackName: k.StackId})
-	if err == nil {
-		r.canceled = aws.ToString(refresh.InstanceRefreshId)
-	} else if !hasCode(err, "ValidationError") {
-		return fmt.Errorf("cancel the update: %w", err)
-	}
-	r.isCanceled = true
-	return nil
-}
-
-// unlessDenied lets a rollback continue without the permissions for the group, because a wrong
-// update that stays is worse.
-func (r *rollback) unlessDenied(ctx context.Context, k *stack, err error) error {
-	if !hasCode(err, "AccessDenied", "AccessDeniedException") {
-		return err
-	}
-	r.say("warning: the group may terminate a healthy member first: %v", err)
-	r.isDenied = true
-	r.close(ctx, k)
-	return nil
-}
-
-// step takes one step of a rollback that is in progress.
-func (r *rollback) step(ctx context.Context, k *stack) error {
-	if r.isDenied {
-		return nil
+// step takes one step of a rollback, and reports whether the group is free for CloudFormation's part.
+//
+// AWS does not say what CancelUpdateStack does to a refresh, and a group runs only one at a time. So
+// the update's refresh is canceled here, and has ended before the stack is asked for anything.
+func (r *rollback) step(ctx context.Context, k *stack) (isFree bool, err error) {
+	if r.onlyFollows {
+		return true, nil
 	}
 	if r.begun.IsZero() {
 		r.begun = time.Now()
@@ -91,16 +61,22 @@ func (r *rollback) step(ctx context.Context, k *stack) error {
 	if m != nil {
 		err = r.act(ctx, m)
 	}
-	return r.unlessDenied(ctx, k, err)
+	if hasCode(err, "AccessDenied", "AccessDeniedException") { // a wrong update that stays is worse
+		r.say("warning: the group may terminate a healthy member first: %v", err)
+		r.onlyFollows, err = true, nil
+		r.close(ctx, k)
+	}
+	return err == nil && (r.onlyFollows || m != nil && !m.isRefreshing() && !m.isCanceling()), err
 }
 
-// look returns nil if the refresh has changed while the group was read.
+// look returns nil if the refresh or the stack has changed while the group was read.
 func (r *rollback) look(ctx context.Context, k *stack) (*moment, error) {
 	g, err := r.groupOf(ctx, k)
 	if g == nil {
+		r.onlyFollows = err == nil
 		return nil, err
 	}
-	m := &moment{isUpdating: k.StackStatus == types.StackStatusUpdateInProgress}
+	m := &moment{isUpdating: k.StackStatus != types.StackStatusUpdateRollbackInProgress}
 	if m.refresh, err = r.newestRefresh(ctx, g); err != nil {
 		return nil, err
 	}
@@ -113,6 +89,10 @@ func (r *rollback) look(ctx context.Context, k *stack) (*moment, error) {
 	}
 	if k.isMonitored() {
 		m.view, _ = r.survey(ctx, k) // without one, no instance is ended
+	}
+	// Otherwise the rollback's refresh could be taken for the update's, and be canceled.
+	if now, err := r.describe(ctx, aws.ToString(k.StackId)); now == nil || now.StackStatus != k.StackStatus {
+		return nil, err
 	}
 	m.at = time.Now()
 	return m, nil
@@ -144,10 +124,14 @@ func (r *rollback) act(ctx context.Context, m *moment) error {
 	if err := change(ctx, m.group); err != nil {
 		return err
 	}
-	// AWS does not say that CancelUpdateStack ends the refresh, which the protection would keep waiting.
-	if m.isRefreshing() && aws.ToString(m.refresh.InstanceRefreshId) == r.canceled && time.Since(r.begun) > 20*r.pause {
-		_, err := autoscaling.NewFromConfig(r.aws).CancelInstanceRefresh(ctx, &autoscaling.CancelInstanceRefreshInput{AutoScalingGroupName: m.group.AutoScalingGroupName})
-		if err != nil && !hasCode(err, "ActiveInstanceRefreshNotFound") {
+	// This waits for the launches, so none is ended without a look at its member.
+	if m.isUpdating && m.isRefreshing() && r.canceled == "" {
+		out, err := autoscaling.NewFromConfig(r.aws).CancelInstanceRefresh(ctx, &autoscaling.CancelInstanceRefreshInput{
+			AutoScalingGroupName: m.group.AutoScalingGroupName, WaitForTransitioningInstances: aws.Bool(true),
+		})
+		if err == nil {
+			r.canceled = aws.ToString(out.InstanceRefreshId)
+		} else if !hasCode(err, "ActiveInstanceRefreshNotFound") {
 			return fmt.Errorf("cancel the instance refresh: %w", err)
 		}
 	}
@@ -163,7 +147,7 @@ func (r *rollback) decide(m *moment) (protects bool, next *astypes.Instance) {
 	g := m.group
 	launching := g.instancesIn(string(astypes.LifecycleStatePending))
 	serving, desired := len(g.instancesIn(string(astypes.LifecycleStateInService))), int(aws.ToInt32(g.DesiredCapacity))
-	isCanceling := m.refresh.Status == astypes.InstanceRefreshStatusCancelling
+	isCanceling := m.isCanceling()
 	if isCanceling && r.inFlight == nil {
 		r.inFlight = append([]string{}, launching...)
 	}
@@ -172,7 +156,11 @@ func (r *rollback) decide(m *moment) (protects bool, next *astypes.Instance) {
 	case m.isRefreshing() && (m.isUpdating || aws.ToString(m.refresh.InstanceRefreshId) == r.canceled):
 		protects, goesAnyway = true, func(*astypes.Instance) bool { return false }
 	case m.isRefreshing(): // the rollback's
-		goesAnyway = m.isOutdated
+		// It can skip an unhealthy member that has the earlier version, beside which no other joins.
+		hasWork := slices.ContainsFunc(g.Instances, func(i astypes.Instance) bool { return m.isOutdated(&i) })
+		goesAnyway = func(i *astypes.Instance) bool {
+			return m.isOutdated(i) || hasWork && i.LifecycleState == astypes.LifecycleStateInService
+		}
 	default:
 		protects = m.isUpdating || isCanceling || len(launching) > 0 || serving < desired
 		goesAnyway = func(i *astypes.Instance) bool {
@@ -195,6 +183,10 @@ func (r *rollback) decide(m *moment) (protects bool, next *astypes.Instance) {
 
 func (m *moment) isRefreshing() bool {
 	return m.refresh.Status == astypes.InstanceRefreshStatusPending || m.refresh.Status == astypes.InstanceRefreshStatusInProgress
+}
+
+func (m *moment) isCanceling() bool {
+	return m.refresh.Status == astypes.InstanceRefreshStatusCancelling
 }
 
 // isOutdated reports whether the refresh replaces an instance. With a desired configuration, the

@@ -75,48 +75,116 @@ func (d *desk) expectUnprotected() {
 	}
 }
 
-var cancels = map[string]localstack.Cancel{
-	"immediately": localstack.CancelImmediately, "after the launch": localstack.CancelAfterLaunch, "never": localstack.CancelNever,
+// answers are those of AWS to the questions of docs/dev/assumptions.md that a rollback meets. Each
+// occurs at least once.
+var answers = map[string]struct {
+	cancel   localstack.Cancel
+	versions localstack.Versions
+	group    awsfake.Answers
+}{
+	"immediately":      {cancel: localstack.CancelImmediately, versions: localstack.Versions{Reused: true}},
+	"after the launch": {cancel: localstack.CancelAfterLaunch},
+	"never":            {localstack.CancelNever, localstack.Versions{ByRefresh: true}, awsfake.Answers{RefreshesNewest: true, IgnoresLateProtection: true}},
+	"leaves it":        {localstack.CancelLeavesRefresh, localstack.Versions{ByRefresh: true, Reused: true}, awsfake.Answers{IgnoresLateProtection: true}},
+}
+
+// underEachAnswer runs a test on a [releasedDesk] for each of the answers.
+func underEachAnswer(t *testing.T, test func(*desk)) {
+	for name, a := range answers {
+		t.Run(name, func(t *testing.T) {
+			d := releasedDesk(t)
+			d.cloud.Stacks().SetCancel("prod", a.cancel)
+			d.cloud.Stacks().SetVersions("prod", a.versions)
+			d.cloud.Do(func(c *awsfake.Cloud) { c.SetAnswers(a.group) })
+			test(d)
+		})
+	}
+}
+
+// cancelsInTime is update --cancel, which fails instead of waiting for a refresh that is stuck.
+func (d *desk) cancelsInTime() error {
+	ctx, cancel := context.WithTimeout(d.Context(), 30*time.Second)
+	defer cancel()
+	return d.session.Update(ctx, &Request{Name: "prod", Cancel: true})
 }
 
 func TestRollback_KeepsHealthyMembersHoweverAWSCancels(t *testing.T) {
-	for name, how := range cancels {
-		t.Run(name, func(t *testing.T) {
-			d := releasedDesk(t)
-			d.cloud.Stacks().SetCancel("prod", how)
-			d.failNextVersion()
-			d.session.Out = actAt{&d.out, "so the update is rolled back", func() { d.badStays.Store(true) }}
-			d.expect(d.typed("--image=ami-0bad"), "!prod is rolled back and healthy.*cause: i-")
-			d.expectUnharmed(3)
+	underEachAnswer(t, func(d *desk) {
+		d.failNextVersion()
+		d.session.Out = actAt{&d.out, "so the update is rolled back", func() { d.badStays.Store(true) }}
+		d.expect(d.typed("--image=ami-0bad"), "!prod is rolled back and healthy.*cause: i-")
+		d.expectUnharmed(3)
 
-			d.leaveUpdate("Ami=ami-0bad")
-			want := map[bool]string{true: "Terminating i-\\w+ first.*"}[how == localstack.CancelAfterLaunch]
-			d.expect(d.typed("--cancel"), want+"prod is rolled back and healthy")
-			d.expectUnharmed(3)
-		})
-	}
+		d.leaveUpdate("Ami=ami-0bad")
+		d.expect(d.cancelsInTime(), "Terminating i-\\w+ first.*prod is rolled back and healthy")
+		d.expectUnharmed(3)
+	})
 }
 
 // The rollback's scale-in has the choice between the members and two instances that do not serve.
 func TestRollback_OfLargerSizeKeepsHealthyMembers(t *testing.T) {
-	for name, how := range cancels {
-		t.Run(name, func(t *testing.T) {
+	underEachAnswer(t, func(d *desk) {
+		d.leaveUpdate("Ami=ami-0bad", "InstanceCount=5")
+		d.holds.Store(true)
+		d.badStays.Store(false) // they do not vote: the cluster would have no quorum
+		d.releaseAt("rollback in progress")
+		d.expect(d.cancelsInTime(), "prod is rolled back and healthy")
+		d.expectUnharmed(3)
+	})
+}
+
+// Somebody has canceled the update in the console, where nothing ends its refresh.
+func TestRollback_EndsTheRefreshThatAWSLeaves(t *testing.T) {
+	for how, state := range map[localstack.Cancel]string{
+		localstack.CancelNever: "UPDATE_IN_PROGRESS", localstack.CancelLeavesRefresh: "UPDATE_ROLLBACK_FAILED",
+	} {
+		t.Run(state, func(t *testing.T) {
 			d := releasedDesk(t)
 			d.cloud.Stacks().SetCancel("prod", how)
-			d.leaveUpdate("Ami=ami-0bad", "InstanceCount=5")
-			d.holds.Store(true)
-			d.badStays.Store(false) // they do not vote: the cluster would have no quorum
-			d.releaseAt("rollback in progress")
-			d.expect(d.typed("--cancel"), "prod is rolled back and healthy")
+			d.leaveUpdate("Ami=ami-0bad")
+			_, err := cloudformation.NewFromConfig(d.session.aws).CancelUpdateStack(t.Context(), &cloudformation.CancelUpdateStackInput{StackName: aws.String("prod")})
+			d.must(err)
+			d.must(d.session.await(t.Context(), func(context.Context) (bool, error) { return d.stack().is(state), nil }))
+			d.expect(d.cancelsInTime(), "prod is rolled back and healthy")
 			d.expectUnharmed(3)
 		})
 	}
+}
+
+// The update has replaced one instance. No other can join beside the unhealthy member, even if that
+// has the version to which the rollback returns.
+func TestRollback_TerminatesUnhealthyMemberThatBlocksIt(t *testing.T) {
+	underEachAnswer(t, func(d *desk) {
+		d.interruptedUpdate("InstanceType=m7i.large")
+		d.must(d.session.await(d.Context(), func(context.Context) (bool, error) { return len(d.group().instancesIn("Pending:Wait")) > 0, nil }))
+		first := d.group().instancesIn("Pending:Wait")[0]
+		_, err := autoscaling.NewFromConfig(d.session.aws).CompleteLifecycleAction(d.Context(), &autoscaling.CompleteLifecycleActionInput{
+			AutoScalingGroupName: aws.String(groupName), InstanceId: &first, LifecycleHookName: aws.String(launchingHook), LifecycleActionResult: aws.String("CONTINUE"),
+		})
+		d.must(err)
+		d.must(d.session.await(d.Context(), func(context.Context) (bool, error) { return len(d.group().instancesIn("Pending:Wait")) > 0, nil }))
+		sick := d.group().instancesIn("InService")[0]
+		d.unhealthy.Store(sick, true)
+		d.awaitStatus(false)
+		d.releaseAt("Terminating " + sick)
+		d.expect(d.cancelsInTime(), "Terminating "+sick+" first.*rolled back and healthy")
+		d.expectUnharmed(2)
+	})
 }
 
 func TestRollback_WithoutStatusKeepsHealthyMembers(t *testing.T) {
 	d := releasedDesk(t, "CloudWatch=off")
 	d.leaveUpdate("Ami=ami-0bad")
-	d.expect(d.typed("--cancel"), "The stack is rolled back")
+	go func() { // the daemons give the launch up, because the command cannot judge it
+		for t.Context().Err() == nil && d.badStays.Load() {
+			time.Sleep(100 * time.Millisecond)
+			d.cloud.Do(func(c *awsfake.Cloud) {
+				g, _ := c.Group(groupName)
+				d.badStays.Store(g.Refreshes[0].Status == "InProgress")
+			})
+		}
+	}()
+	d.expect(d.cancelsInTime(), "The stack is rolled back")
 	d.expectUnharmed(3)
 }
 
@@ -216,9 +284,12 @@ func TestRollback_ContinuesWithoutPermissions(t *testing.T) {
 	d.failing.Clear()
 	d.leaveUpdate("Ami=ami-0bad")
 	d.unhealthy.Store(d.group().instancesIn("InService")[0], true)
+	d.holds.Store(true)
+	d.badStays.Store(false) // it does not vote: the cluster would have no quorum
 	d.awaitStatus(false)
 	d.failing.Store("TerminateInstanceInAutoScalingGroup", denied)
-	d.expect(d.typed("--cancel"), warning)
+	d.releaseAt("warning: the group")
+	d.expect(d.cancelsInTime(), warning)
 }
 
 // In each case the rollback's refresh runs. A letter is an instance: h and u are in service, with a
@@ -237,6 +308,8 @@ func TestRollback_EndsOnlyWhatTheClusterCanLose(t *testing.T) {
 		{"a voter that does not serve", "hhhv", nil, true, 3},
 		{"a member in service", "hhu", nil, true, 2},
 		{"a launch that succeeds", "hhhr", nil, true, -1},
+		{"a member that the refresh skips", "hhu", func(m *moment) { m.group.Instances[2].LaunchTemplate = m.group.LaunchTemplate }, true, 2},
+		{"nothing to replace", "hhu", func(m *moment) { m.group.LaunchTemplate = m.group.Instances[0].LaunchTemplate }, false, -1},
 		{"no quorum without it", "huu", nil, true, -1},
 		{"no quorum if it has been promoted", "hn", nil, true, -1},
 		{"no status", "hhhn", func(m *moment) { m.view = nil }, true, -1},
