@@ -29,6 +29,9 @@ type Options struct {
 	// ended. Otherwise it does so at once, without the terminating hook. AWS documents neither.
 	ScaleInAwaitsLaunch bool
 
+	// Xen says that the instances are not built on the Nitro system.
+	Xen bool
+
 	// NewAddress returns the private IPv4 of a new instance; the default hands
 	// out 10.0.0.10 and up and never reuses one.
 	NewAddress func(instanceID string) string

@@ -15,7 +15,8 @@ func (c *Cloud) SetConsole(id, text string) {
 	}
 }
 
-// GetConsoleOutput has no output for an instance that has written nothing, and at most the last 64 KB
+// GetConsoleOutput has at most the last 64 KB. Without Latest, it has only what was posted at a change
+// of the instance's state, which here is its end. With Options.Xen it refuses Latest
 // (https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetConsoleOutput.html).
 func (e *EC2Client) GetConsoleOutput(ctx context.Context, in *ec2.GetConsoleOutputInput, _ ...func(*ec2.Options)) (*ec2.GetConsoleOutputOutput, error) {
 	return serve(ctx, e.c, e.call("GetConsoleOutput"), in, func(r *request, in *ec2.GetConsoleOutputInput) (*ec2.GetConsoleOutputOutput, error) {
@@ -24,7 +25,11 @@ func (e *EC2Client) GetConsoleOutput(ctx context.Context, in *ec2.GetConsoleOutp
 			return nil, Error("InvalidInstanceID.NotFound", "The instance ID '"+aws.ToString(in.InstanceId)+"' does not exist")
 		}
 		out := &ec2.GetConsoleOutputOutput{InstanceId: in.InstanceId}
-		if i.console != "" {
+		isLatest := aws.ToBool(in.Latest)
+		if isLatest && r.opt.Xen {
+			return nil, Error("UnsupportedOperation", "The instance type does not support the latest console output")
+		}
+		if i.console != "" && isLatest != i.gone() { // whether Latest works after the end is not documented
 			out.Output = aws.String(base64.StdEncoding.EncodeToString([]byte(i.console[max(0, len(i.console)-64_000):])))
 		}
 		return out, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs"
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs/types"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/rs/zerolog"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
@@ -19,19 +20,34 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 )
 
 func TestConsole_ShowsTheEndOfABoot(t *testing.T) {
-	cloud := instancetest.AtDesk(t)
-	var id string
-	cloud.Do(func(c *awsfake.Cloud) {
-		one := aws.Int32(1)
-		c.AutoScaling("operator").CreateAutoScalingGroup(t.Context(), &autoscaling.CreateAutoScalingGroupInput{AutoScalingGroupName: aws.String("g"), MinSize: one, MaxSize: one})
-		id = c.Instances()[0].ID
-		c.SetConsole(id, "booting\r\ncloud-init: no route to S3\r\n")
-	})
-	if got, err := Console(t.Context(), id, 1); err != nil || got != "cloud-init: no route to S3\n"+Cut {
-		t.Errorf("got %q and %v, want the last line", got, err)
+	for name, c := range map[string]struct{ isXen, isTerminated bool }{
+		"running": {}, "terminated": {isTerminated: true}, "terminated, without Nitro": {true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cloud, err := localcloud.New(localcloud.Options{Cloud: awsfake.Options{Xen: c.isXen}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cloud.Close()
+			instancetest.Setenv(t, append(cloud.Env("admin@ada", ""), "AWS_EC2_METADATA_DISABLED=true"))
+			var id string
+			cloud.Do(func(account *awsfake.Cloud) {
+				one := aws.Int32(1)
+				account.AutoScaling("operator").CreateAutoScalingGroup(t.Context(), &autoscaling.CreateAutoScalingGroupInput{AutoScalingGroupName: aws.String("g"), MinSize: one, MaxSize: one})
+				id = account.Instances()[0].ID
+				account.SetConsole(id, "booting\r\ncloud-init: no route to S3\r\n")
+				if c.isTerminated {
+					account.EC2("operator").TerminateInstances(t.Context(), &ec2.TerminateInstancesInput{InstanceIds: []string{id}})
+				}
+			})
+			if got, err := Console(t.Context(), id, 1); err != nil || got != "cloud-init: no route to S3\n"+Cut {
+				t.Errorf("got %q and %v, want the last line", got, err)
+			}
+		})
 	}
 }
 

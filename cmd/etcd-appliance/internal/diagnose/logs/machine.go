@@ -47,7 +47,13 @@ func Console(ctx context.Context, id string, lines int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	out, err := ec2.NewFromConfig(settings).GetConsoleOutput(ctx, &ec2.GetConsoleOutputInput{InstanceId: &id})
+	// Without Latest, EC2 has only what it has posted at the last start or stop. Only Nitro instances
+	// support Latest, and AWS documents neither the error of the others, nor the result after a termination.
+	client := ec2.NewFromConfig(settings)
+	out, err := client.GetConsoleOutput(ctx, &ec2.GetConsoleOutputInput{InstanceId: &id, Latest: aws.Bool(true)})
+	if err != nil || aws.ToString(out.Output) == "" {
+		out, err = client.GetConsoleOutput(ctx, &ec2.GetConsoleOutputInput{InstanceId: &id})
+	}
 	if err != nil {
 		return "", err
 	}
