@@ -40,8 +40,9 @@ func (l *Line) Verb() string { return l.verb.name }
 // Changes reports whether the line may change the cluster.
 func (l *Line) Changes() bool { return !l.is(reads) && (l.verb.name != "elect" || !l.isOn("listen")) }
 
-// ShowsData reports whether its words or its output may contain keys or values.
-func (l *Line) ShowsData() bool { return !l.is(noData) }
+// ShowsData reports whether its words or its output may contain keys or values. The details of a
+// user are the key ranges of its roles.
+func (l *Line) ShowsData() bool { return !l.is(noData) || l.runs("user get") && l.isOn("detail") }
 
 // IsEndless reports whether it can run until it is stopped.
 func (l *Line) IsEndless() bool { return l.is(endless) }

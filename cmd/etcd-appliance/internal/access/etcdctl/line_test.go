@@ -55,6 +55,8 @@ func TestParse_FindsWhatTheLineDoes(t *testing.T) {
 		{"ETCDCTL_WRITE_OUT=json ETCDCTL_ENDPOINTS=b:1 ETCDCTL_KEY=k get a", "get a --write-out=json", "data"},
 		{"ETCDCTL_DISCOVERY_SRV=other.invalid get a", "get a", "data"},
 		{"ETCDCTL_WRITE_OUT=json get a -w fields", "get a --write-out=fields", "data"},
+		{"user get app", "user get app", ""},
+		{"user get app --detail", "user get app --detail", "data"},
 		{"ETCDCTL_WATCH_KEY=a watch -- echo", "watch a -- echo", "data"},
 	} {
 		l, traits := mustParse(t, c.line), []string{}
