@@ -53,10 +53,24 @@ type securer struct {
 
 func encryptionOf(_ context.Context, m *states.Member) string { return m.Encryption.String() }
 
-func (s *securer) run(ctx context.Context) error {
+// firstLook reads the member list. Without --close-http it uses plain HTTP, so its hint says what
+// holds for a cluster that refuses that.
+func (s *securer) firstLook(ctx context.Context, ifTLSOnly string) ([]states.Member, error) {
 	members, err := s.look(ctx)
+	if err == nil {
+		return members, nil
+	}
+	hint := "specify a running member with --endpoints"
+	if s.target != states.Encrypted {
+		hint = "a cluster that accepts only TLS " + ifTLSOnly + "; otherwise " + hint
+	}
+	return nil, cli.WithHint(fmt.Errorf("read the member list: %w", err), hint)
+}
+
+func (s *securer) run(ctx context.Context) error {
+	members, err := s.firstLook(ctx, "is already secured")
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("read the member list: %w", err), "a cluster that accepts only TLS is already secured; otherwise specify a running member with --endpoints")
+		return err
 	}
 	least := leastEncryption(members)
 	if s.target == states.Encrypted && least < states.PeersEncrypted {
@@ -99,6 +113,9 @@ func (s *securer) tagsFor(e states.Encryption) map[string]string {
 
 // cancel takes back the step that the command line names.
 func (s *securer) cancel(ctx context.Context) error {
+	if _, err := s.firstLook(ctx, "is already secured, which cannot be taken back"); err != nil {
+		return err
+	}
 	before, decisive := states.Unencrypted, effects.KeyTag
 	if s.target == states.Encrypted {
 		before, decisive = states.PeersEncrypted, effects.PlainHTTPTag

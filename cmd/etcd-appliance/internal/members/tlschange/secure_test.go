@@ -42,3 +42,18 @@ func TestSecure_RefusesOldVersions(t *testing.T) {
 		}
 	}
 }
+
+// closedCluster is what a client without TLS sees of a cluster that accepts only TLS.
+type closedCluster struct{ effects.Etcd }
+
+func (closedCluster) Members(context.Context, []string) (effects.EtcdMembers, error) {
+	return effects.EtcdMembers{}, io.EOF
+}
+
+func TestSecure_CancelExplainsAClusterWithoutPlainHTTP(t *testing.T) {
+	s := securer{target: states.PeersEncrypted}
+	s.etcd, s.Terminal = closedCluster{}, &ui.Terminal{Out: io.Discard}
+	if hint := cli.HintOf(s.cancel(t.Context())); !strings.Contains(hint, "only TLS is already secured, which cannot be taken back") {
+		t.Errorf("the hint is %q", hint)
+	}
+}
