@@ -148,6 +148,12 @@ func TestRemote_TellsWorkFromTrouble(t *testing.T) {
 		"without a hook": {func(s *scene) { s.cloud.Group.Desired = 4; s.launch("i-d", "", time.Second) }, Busy, false, `^Adding a member. 3 of 4`},
 		"a launch hangs": {func(s *scene) { rollout(s, Update, time.Hour); s.launch("i-d", Launching, 12*time.Minute) },
 			Warn, false, `^Needs attention. i-d was launched 12m ago, and has not joined`},
+		"a launch without a time is down": {func(s *scene) {
+			rollout(s, Update, time.Hour)
+			s.launch("i-d", Launching, 0)
+			in := s.cloud.Group.instance("i-d")
+			in.Launched, in.State = nil, EC2State{states.InstanceStopped}
+		}, Warn, false, `i-d has not joined`},
 		"another member fails during an update": {func(s *scene) {
 			rollout(s, Update, time.Minute)
 			s.launch("i-d", Launching, time.Minute)

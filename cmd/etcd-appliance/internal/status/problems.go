@@ -151,6 +151,8 @@ func (v *Survey) judgeNonMembers() {
 		case in.Phase == Terminating, v.isReported(states.InstanceUnreachable, in.ID):
 		case v.isJoining(in.ID):
 			v.during(true, true, "%s has not joined yet", in.ID)
+		case in.Phase == Launching && in.Launched == nil:
+			v.badMembers(false, "%s has not joined", in.ID)
 		case in.Phase == Launching:
 			v.badMembers(false, "%s was launched %s ago, and has not joined", in.ID, ago(v.now(), *in.Launched))
 		case slices.Contains(v.unheard, in.ID): // earlier releases do not report it
