@@ -19,8 +19,9 @@ credentials. The command checks the network, shows the resources and their cost,
 and prompts for confirmation. It then builds the release with Go, unless you
 name one, and waits until the cluster serves.
 
-A cluster with the name of a deleted one gets its data, CA key and settings.
-Running the command again resumes it, or removes a failed stack and retries.`,
+A cluster with the name of a deleted one gets its data, CA key, settings and
+release. Running the command again resumes it, or removes a failed stack and
+retries.`,
 		Example: "  etcd-appliance create prod --email you@example.org\n" +
 			"  etcd-appliance create prod --vpc vpc-0123456789abcdef0 --instances 5 --set LoadBalancer=on --dry-run",
 		ValidArgsFunction: cobra.NoFileCompletions,

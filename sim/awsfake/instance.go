@@ -70,6 +70,9 @@ func (i *Instance) Tag(key string) (string, bool) {
 	return "", false
 }
 
+// HasServed reports whether its group has ever put the instance in service.
+func (i *Instance) HasServed() bool { return !i.servesAt.IsZero() }
+
 // due is when something happens to the instance by itself.
 func (i *Instance) due() time.Time {
 	return sooner(sooner(sooner(i.stateAt, i.bootAt), sooner(i.hookAt(), i.spotAt)), sooner(sooner(i.diesAt, i.passAt), i.drain.end))

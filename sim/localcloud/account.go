@@ -6,11 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
-	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
@@ -117,50 +114,6 @@ func (c compute) DescribeInstanceTypeOfferings(context.Context, *ec2.DescribeIns
 		out.InstanceTypeOfferings = append(out.InstanceTypeOfferings, types.InstanceTypeOffering{Location: aws.String(c.region + letter)})
 	}
 	return out, nil
-}
-
-// groups has the scaling activities of launches.
-type groups struct {
-	*awsfake.AutoScalingClient
-	server *Server
-}
-
-// recordLaunches returns a fault function that also records failed launches.
-func (s *Server) recordLaunches(fault func(awsfake.Call) awsfake.Fault) func(awsfake.Call) awsfake.Fault {
-	return func(call awsfake.Call) awsfake.Fault {
-		f := fault(call)
-		if group, isLaunch := call.Input.(string); isLaunch && call.Action == "RunInstances" && f.Err != nil {
-			_, _, message := failure(f.Err)
-			s.activities = append(s.activities, astypes.Activity{
-				ActivityId: aws.String(requestID()), AutoScalingGroupName: &group, StartTime: aws.Time(time.Now()), StatusCode: astypes.ScalingActivityStatusCodeFailed,
-				StatusMessage: aws.String(message + " Launching EC2 instance failed."), // as in autoscaling/ec2/userguide/ts-as-instancelaunchfailure.html
-			})
-		}
-		return f
-	}
-}
-
-// recordLaunch records a launch when its instance first runs. It stays in progress until its hook is
-// completed (https://docs.aws.amazon.com/autoscaling/ec2/userguide/as-verify-scaling-activity.html).
-func (s *Server) recordLaunch(i awsfake.Instance) {
-	if i.Lifecycle == "Pending" {
-		s.activities = append(s.activities, astypes.Activity{
-			ActivityId: aws.String(requestID()), AutoScalingGroupName: &i.Group, StartTime: &i.LaunchedAt,
-			StatusCode: astypes.ScalingActivityStatusCodeMidLifecycleAction, Description: aws.String("Launching a new EC2 instance: " + i.ID),
-		})
-	}
-}
-
-// DescribeScalingActivities lists a deleted group's activities only on request.
-func (g groups) DescribeScalingActivities(_ context.Context, in *autoscaling.DescribeScalingActivitiesInput) (*autoscaling.DescribeScalingActivitiesOutput, error) {
-	out, name := &autoscaling.DescribeScalingActivitiesOutput{}, aws.ToString(in.AutoScalingGroupName)
-	_, exists := g.server.cloud.Group(name)
-	for _, a := range slices.Backward(g.server.activities) {
-		if *a.AutoScalingGroupName == name && (exists || aws.ToBool(in.IncludeDeletedGroups)) {
-			out.Activities = append(out.Activities, a)
-		}
-	}
-	return out, awsfake.Refuse("autoscaling", in)
 }
 
 // zones knows the VPCs of private hosted zones.

@@ -22,7 +22,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
-	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	route53types "github.com/aws/aws-sdk-go-v2/service/route53/types"
 	"github.com/miekg/dns"
 
@@ -87,7 +86,7 @@ type Server struct {
 	cloud      *awsfake.Cloud
 	monitoring map[string]*monitoring // by region
 	signals    map[string]string      // by stack
-	activities []astypes.Activity     // the oldest first
+	activities []*activity            // the oldest first
 	zoneVPCs   map[string]route53types.VPC
 
 	wake chan struct{} // the cloud has changed, and so may its next event
@@ -128,7 +127,10 @@ func New(o Options) (*Server, error) {
 		s.recordLaunch(i)
 		s.work.put(i.ID, func() { s.boot(i) })
 	}
-	s.opt.Cloud.OnTerminate = func(i awsfake.Instance) { s.work.put(i.ID, func() { s.halt(i) }) }
+	s.opt.Cloud.OnTerminate = func(i awsfake.Instance) {
+		s.recordTermination(i)
+		s.work.put(i.ID, func() { s.halt(i) })
+	}
 	s.cloud = awsfake.New(s.opt.Cloud)
 	if err := s.listen(); err != nil {
 		stop()

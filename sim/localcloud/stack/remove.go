@@ -7,6 +7,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -39,15 +40,28 @@ func (s *Stack) remove(id string, retaining []string) (err error) {
 	return err
 }
 
-// removeGroup skips the lifecycle hooks, because AWS does not document that CloudFormation waits for them.
+// removeGroup scales a group to 0, and waits for its instances and their hooks. CloudFormation uses
+// no force (https://github.com/aws/aws-cdk/issues/18179).
 func (s *Stack) removeGroup(name *string) error {
-	if _, err := autoscaling.NewFromConfig(s.aws).DeleteAutoScalingGroup(s.ctx, &autoscaling.DeleteAutoScalingGroupInput{AutoScalingGroupName: name, ForceDelete: aws.Bool(true)}); err != nil {
+	client, zero := autoscaling.NewFromConfig(s.aws), aws.Int32(0)
+	await := func(holds func([]astypes.AutoScalingGroup) bool) error {
+		return s.until(func() (bool, error) {
+			out, err := client.DescribeAutoScalingGroups(s.ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{*name}})
+			return err == nil && (len(out.AutoScalingGroups) == 0 || holds(out.AutoScalingGroups)), err
+		})
+	}
+	if _, err := client.UpdateAutoScalingGroup(s.ctx, &autoscaling.UpdateAutoScalingGroupInput{
+		AutoScalingGroupName: name, MinSize: zero, MaxSize: zero, DesiredCapacity: zero,
+	}); err != nil {
 		return err
 	}
-	return s.until(func() (bool, error) {
-		out, err := autoscaling.NewFromConfig(s.aws).DescribeAutoScalingGroups(s.ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{*name}})
-		return err == nil && len(out.AutoScalingGroups) == 0, err
-	})
+	if err := await(func(g []astypes.AutoScalingGroup) bool { return len(g[0].Instances) == 0 }); err != nil {
+		return err
+	}
+	if _, err := client.DeleteAutoScalingGroup(s.ctx, &autoscaling.DeleteAutoScalingGroupInput{AutoScalingGroupName: name}); err != nil {
+		return err
+	}
+	return await(func([]astypes.AutoScalingGroup) bool { return false })
 }
 
 // until waits for a condition or an error.

@@ -199,6 +199,9 @@ func createInstance(s *Stack, id string) (attributes, error) {
 		AutoScalingGroupName: aws.String(s.nameOf(id)), MinSize: aws.Int32(1), MaxSize: aws.Int32(1), AvailabilityZones: []string{s.aws.Region + "a"},
 		LaunchTemplate: &astypes.LaunchTemplateSpecification{LaunchTemplateId: aws.String(template["Ref"])},
 	}
+	if s.id != "" {
+		in.Tags = append(in.Tags, astypes.Tag{Key: aws.String("aws:cloudformation:stack-id"), Value: aws.String(s.id), PropagateAtLaunch: aws.Bool(false)})
+	}
 	for _, tag := range p.list("Tags") {
 		in.Tags = append(in.Tags, astypes.Tag{Key: tag.text("Key"), Value: tag.text("Value"), PropagateAtLaunch: aws.Bool(true)})
 	}

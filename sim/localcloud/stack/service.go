@@ -172,6 +172,7 @@ func (v *Service) CreateStack(_ context.Context, in *cfn.CreateStackInput) (*cfn
 		CreationTime: aws.Time(time.Now()), Parameters: parameters, Tags: in.Tags, Capabilities: in.Capabilities,
 		EnableTerminationProtection: aws.Bool(aws.ToBool(in.EnableTerminationProtection)), DisableRollback: in.DisableRollback,
 	}}
+	s.id = *d.StackId
 	v.stacks = append(v.stacks, d)
 	v.begin(d, types.StackStatusCreateInProgress, v.create)
 	return &cfn.CreateStackOutput{StackId: d.StackId}, nil

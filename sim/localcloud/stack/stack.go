@@ -27,6 +27,7 @@ type Stack struct {
 	ctx        context.Context       // of the current Create or Update
 
 	// These are for a [Service].
+	id      string
 	suffix  string                     // of generated names
 	created func(id string, err error) // may be nil
 	isPlan  bool                       // nothing is created

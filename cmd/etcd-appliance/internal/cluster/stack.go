@@ -35,6 +35,7 @@ type Stack struct {
 	Group        string            // empty if it no longer exists
 	Variables    map[string]string // of its daemons
 	IsDeleted    bool              // CloudFormation still lists it
+	HasNoArchive bool              // it is deleted, and was purged or has never archived
 
 	clients   awsclient.Clients
 	instances []ec2types.Instance // that run, the oldest first
@@ -71,6 +72,9 @@ func findStack(ctx context.Context, name string, here *config.Config) (*Stack, e
 
 // Missing returns the error for a stack without a group.
 func (s *Stack) Missing() error {
+	if s.HasNoArchive {
+		return cli.WithHint(fmt.Errorf("%s is deleted, and has no archive", s.Name), "etcd-appliance list shows the clusters")
+	}
 	if s.IsDeleted {
 		return cli.WithHint(fmt.Errorf("%s is deleted", s.Name), "etcd-appliance create "+cli.Quote(s.Name)+" brings it back, and etcd-appliance events shows what happened")
 	}

@@ -71,6 +71,9 @@ func InCloudWatch(stack *cluster.Stack, c *config.Config) Surveyor {
 		if stack.IsDeleted {
 			v.Verdict = status.Verdict{Grade: status.Bad, Title: "Deleted", Cause: "To bring it back, run etcd-appliance create " + cli.Quote(stack.Name)}
 		}
+		if stack.HasNoArchive {
+			v.Verdict.Cause = "It has no archive, so its data cannot be restored."
+		}
 		return v.Survey, nil
 	}
 }

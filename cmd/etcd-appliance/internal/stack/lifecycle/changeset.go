@@ -94,7 +94,8 @@ func (s *Session) readChangeSet(ctx context.Context, c *changeSet) (done bool, e
 		return false, err
 	}
 	c.parameters = out.Parameters
-	// A change set without changes fails, and only its text tells why.
+	// A change set without changes fails, and only its text tells why. If that changes, the command
+	// shows it as a refusal, and changes nothing either.
 	reason := aws.ToString(out.StatusReason)
 	if out.Status == types.ChangeSetStatusFailed && !strings.Contains(reason, "didn't contain changes") && !strings.Contains(reason, "No updates are to be performed") {
 		return true, fmt.Errorf("CloudFormation refuses the update: %s%s", reason, s.validationErrors(ctx, c))

@@ -67,7 +67,7 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 }
 
 func (c *creation) apply(ctx context.Context) error {
-	if c.software != nil {
+	if c.software != nil && !c.software.isStored {
 		ui.WaitsFor(ctx, "the release to be built and uploaded")
 		if err := c.prepare(ctx, c.software, c.parameters); err != nil {
 			return err

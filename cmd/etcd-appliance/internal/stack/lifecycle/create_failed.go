@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
@@ -40,23 +38,14 @@ func (s *Session) wasComplete(ctx context.Context, k *stack) (was bool, err erro
 // isLeftByFailure reports whether a claim is all that is left of a failed creation: the instances of
 // that stack have formed an empty cluster, and none has archived it. The claim would make the next
 // cluster wait for data that never existed.
-func (c *creation) isLeftByFailure(ctx context.Context, claim *states.ClaimRecord) (bool, error) {
-	p := c.parameters
-	hasData := claim.Restore.Cluster != 0 || len(claim.Replaced) > 0 || p["Join"]+p["ActiveRegions"] != ""
-	if hasData || len(claim.Members) == 0 {
+func (c *creation) isLeftByFailure(ctx context.Context, claim *states.Claim) (bool, error) {
+	p, r := c.parameters, &claim.Record
+	hasData := r.Restore.Cluster != 0 || len(r.Replaced) > 0 || p["Join"]+p["ActiveRegions"] != ""
+	if hasData || !claim.IsGroupOnly() || !r.IsFoundedBy(aws.ToString(c.before.StackId)) {
 		return false, nil
 	}
 	if was, err := c.wasComplete(ctx, c.before); was || err != nil {
 		return false, err
-	}
-	launches, err := c.launches(ctx, c.before, aws.ToTime(c.before.CreationTime))
-	if err != nil {
-		return false, err
-	}
-	for _, m := range claim.Members {
-		if !slices.ContainsFunc(launches, func(a astypes.Activity) bool { return strings.HasSuffix(aws.ToString(a.Description), ": "+m.ID) }) {
-			return false, nil
-		}
 	}
 	if c.inherited.bucket == "" {
 		return true, nil

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/miekg/dns"
 
@@ -180,7 +181,8 @@ func TestCreate_DropsOnlyTheClaimOfAFailedAttemptWithoutData(t *testing.T) {
 	}{
 		"nothing else":    {func(*desk) {}, "the DNS records of the failed attempt.*prod is ready"},
 		"stack deleted":   {func(d *desk) { d.must(d.delete(Deletion{Force: true})) }, "the DNS records of the failed attempt.*prod is ready"},
-		"another cluster": {func(d *desk) { d.claim("i-0123456789abcdef0") }, "!its archive is unknown"},
+		"another cluster": {func(d *desk) { d.claimOf("another stack", "i-0123456789abcdef0") }, "!its archive is unknown"},
+		"without a stack": {func(d *desk) { d.claimOf("", "i-0123456789abcdef0") }, "!its archive is unknown"},
 		"external member": {func(d *desk) { d.claim("10.0.0.9") }, "!its archive is unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -188,6 +190,24 @@ func TestCreate_DropsOnlyTheClaimOfAFailedAttemptWithoutData(t *testing.T) {
 			d.failsAfterClaim("Tls=off")
 			c.then(d)
 			d.expect(d.create("Tls=off"), c.want)
+		})
+	}
+}
+
+// The activities of its launches have ended with a reason, and those of its founders are not on the first page.
+func TestCreate_FollowsAnAttemptWhoseLaunchesHaveFailed(t *testing.T) {
+	for name, failures := range map[string]int{"few": 0, "many": 120} {
+		t.Run(name, func(t *testing.T) {
+			d := newDesk(t)
+			d.holds.Store(true)
+			d.failsAfterClaim("Tls=off")
+			d.holds.Store(false)
+			d.cloud.Do(func(c *awsfake.Cloud) {
+				client, size := c.AutoScaling("operator"), aws.Int32(int32(failures))
+				client.CreateAutoScalingGroup(t.Context(), &autoscaling.CreateAutoScalingGroupInput{AutoScalingGroupName: aws.String(groupName), MinSize: size, MaxSize: size})
+				client.DeleteAutoScalingGroup(t.Context(), &autoscaling.DeleteAutoScalingGroupInput{AutoScalingGroupName: aws.String(groupName), ForceDelete: aws.Bool(true)})
+			})
+			d.expect(d.create("Tls=off"), "the DNS records of the failed attempt.*prod is ready")
 		})
 	}
 }

@@ -247,7 +247,7 @@ func (c *creation) planZone(ctx context.Context) error {
 		return err
 	}
 	if c.before != nil && found == c.inherited.zone && p["StackVersion"] == c.before.cluster() {
-		c.dropsClaim, err = c.isLeftByFailure(ctx, &claim.Record)
+		c.dropsClaim, err = c.isLeftByFailure(ctx, &claim)
 	}
 	if err != nil || c.dropsClaim || p["ArchiveBucket"]+p["RestoreFrom"]+p["ActiveRegions"] != "" {
 		return err
@@ -274,9 +274,15 @@ func (c *creation) planOperator(ctx context.Context) error {
 }
 
 func (c *creation) planSoftware(ctx context.Context) (err error) {
-	if c.parameters["Source"] == "" {
-		c.software, err = c.openSoftware(ctx, cmp.Or(c.request.Release, OwnRelease), &c.instance, c.parameters["EtcdVersion"])
+	if c.parameters["Source"] != "" {
+		return nil
 	}
+	if c.request.Release == "" && c.before != nil {
+		if err := c.reuseRelease(ctx); err != nil || c.software != nil {
+			return err
+		}
+	}
+	c.software, err = c.openSoftware(ctx, cmp.Or(c.request.Release, OwnRelease), &c.instance, c.parameters["EtcdVersion"])
 	return err
 }
 

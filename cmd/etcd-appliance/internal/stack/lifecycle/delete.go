@@ -60,6 +60,13 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		if err := d.distrustRole(ctx); err != nil {
 			return err
 		}
+		isArchived, err := s.isArchived(ctx, d.stack)
+		if err != nil {
+			return err
+		}
+		if !isArchived {
+			d.left.bucket = ""
+		}
 		s.say("%s is already deleted.", r.Name)
 		d.showKept()
 		return nil

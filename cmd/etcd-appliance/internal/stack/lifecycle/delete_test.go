@@ -1,6 +1,10 @@
 package lifecycle
 
 import (
+	"bytes"
+	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -9,8 +13,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
 func TestDelete_KeepsWhatCreateNeeds(t *testing.T) {
@@ -139,5 +147,80 @@ func TestDelete_RefusesWhatHasBecomeUnsafeDuringThePrompt(t *testing.T) {
 	d.expect(d.delete(Deletion{}), "!Keeps +the hosted zone.*migration of prod is not finished")
 	if d.instances() != before {
 		t.Errorf("the instances were %s, and are %s", before, d.instances())
+	}
+}
+
+func TestCreate_ReusesTheReleaseOfADeletedCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		then   func(d *desk, bucket, key string)
+		set    []string
+		reuses bool
+	}{
+		"as it was": {reuses: true},
+		"purged":    {then: func(d *desk, _, _ string) { d.must(d.delete(Deletion{Purge: true})) }},
+		"replaced":  {then: func(d *desk, bucket, key string) { d.putFile(bucket, key, rigtest.Release(d.T, "2")) }},
+		"for arm64": {set: []string{"InstanceType=m6g.large", "ImageId=/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-arm64"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDesk(t)
+			d.running("Tls=off")
+			before := d.stack().parameters
+			d.must(d.delete(Deletion{}))
+			if c.then != nil {
+				bucket, key := archive.SplitURL(before["Source"])
+				c.then(d, bucket, strings.TrimSuffix(key, "/"))
+			}
+			d.out.Reset()
+			d.release, d.session.DryRun = "", !c.reuses
+			err := d.create(c.set...)
+			if text := fmt.Sprint(&d.out, err, cli.HintOf(err)); !c.reuses {
+				if strings.Contains(text, "of the deleted stack") || !regexp.MustCompile("built on this machine|--release").MatchString(text) {
+					t.Errorf("want a new build:\n%s", text)
+				}
+				return
+			}
+			if text := d.out.String(); strings.Contains(text, "Building") || strings.Contains(text, "Uploading") {
+				t.Errorf("the release is in the bucket:\n%s", text)
+			}
+			d.expect(err, "Release +that of the deleted stack.*prod is ready")
+			if now := d.stack().parameters; now["Source"] != before["Source"] || now["SourceSha256"] != before["SourceSha256"] {
+				t.Errorf("the release is %s, want %s", now["Source"], before["Source"])
+			}
+		})
+	}
+}
+
+func (d *desk) putFile(bucket, key, path string) {
+	data, err := os.ReadFile(path)
+	d.must(err)
+	_, err = s3.NewFromConfig(d.session.aws, forS3).PutObject(d.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(data)})
+	d.must(err)
+}
+
+func TestPurge_EndsTheOfferToBringItBack(t *testing.T) {
+	for name, other := range map[string]string{"the bucket is deleted": "", "the bucket has other content": "prod/notes.txt"} {
+		t.Run(name, func(t *testing.T) {
+			d := newDesk(t)
+			d.running("Tls=off")
+			if other != "" {
+				d.put(d.stack().retained().bucket, other)
+			}
+			for _, purge := range []bool{false, true} {
+				d.must(d.delete(Deletion{Purge: purge}))
+				d.out.Reset()
+				d.must(d.delete(Deletion{}))
+				listed, err := d.session.List(t.Context())
+				d.must(err)
+				k := cluster.Stack{Name: "prod", Variables: map[string]string{}}
+				AddDeleted(t.Context(), &k)
+				for what, offers := range map[string]bool{
+					"delete": strings.Contains(d.out.String(), "create prod"), "list": len(listed) > 0, "status": strings.Contains(cli.HintOf(k.Missing()), "create prod"),
+				} {
+					if offers == purge {
+						t.Errorf("purged: %t, and %s offers create: %t", purge, what, offers)
+					}
+				}
+			}
+		})
 	}
 }

@@ -270,12 +270,16 @@ func (d *desk) instances() (ids string) {
 	return ids
 }
 
-func (d *desk) claim(members ...string) {
+// claim writes a claim as the daemons of the stack do.
+func (d *desk) claim(members ...string) { d.claimOf(*d.stack().StackId, members...) }
+
+func (d *desk) claimOf(stackID string, members ...string) {
+	mark := states.StackMark(stackID)
 	store, err := connect.Claim(&config.Config{HostedZone: d.stack().retained().zone}, "prod")
 	d.must(err)
 	_, err = store.ReadClaim(d.Context())
 	d.must(err)
-	record := states.ClaimRecord{State: states.ClaimFormed, Token: "token", ClusterID: 1}
+	record := states.ClaimRecord{State: states.ClaimFormed, Token: "token" + mark, ClusterID: 1}
 	for i, id := range slices.Sorted(slices.Values(members)) {
 		record.Members = append(record.Members, states.ClaimMember{ID: id, Address: fmt.Sprint("10.0.0.", 9+i)})
 	}

@@ -120,7 +120,7 @@ func (s *Session) addHealth(ctx context.Context, c *Cluster, g *group) {
 	}
 }
 
-// returnable returns the deleted clusters whose name is free, and whose bucket exists.
+// returnable returns the deleted clusters whose name is free, and whose archive may exist.
 func (s *Session) returnable(ctx context.Context, existing []Cluster) (list []Cluster, err error) {
 	deleted, err := s.deletedStacks(ctx)
 	for name, summary := range deleted {
@@ -136,11 +136,11 @@ func (s *Session) returnable(ctx context.Context, existing []Cluster) (list []Cl
 			continue
 		}
 		c := Cluster{Name: name, Health: "Deleted", Deleted: true, StackState: string(k.StackStatus), Etcd: k.parameters["EtcdVersion"]}
-		left, err := s.existing(ctx, retained{bucket: k.retained().bucket})
+		isArchived, err := s.isArchived(ctx, k)
 		if err != nil {
 			c.Problem = err.Error()
 		}
-		if left.bucket != "" {
+		if isArchived || err != nil {
 			list = append(list, c)
 		}
 	}
@@ -173,6 +173,8 @@ func AddDeleted(ctx context.Context, to *cluster.Stack) {
 		return
 	}
 	to.IsDeleted, to.Variables["ETCD_APPLIANCE_LOG_GROUP"] = true, cloudwatch.GroupOf(k.cluster())
+	isArchived, err := s.isArchived(ctx, k)
+	to.HasNoArchive = !isArchived && err == nil
 	if bucket := k.retained().bucket; bucket != "" {
 		to.Variables["ETCD_APPLIANCE_ARCHIVE"] = "s3://" + bucket + "/" + k.cluster()
 	}

@@ -117,7 +117,7 @@ func eventOf(from *types.StackEvent) (e event, matters bool) {
 	state, reason := string(from.ResourceStatus), aws.ToString(from.ResourceStatusReason)
 	e = event{at: aws.ToTime(from.Timestamp).UTC(), who: aws.ToString(from.LogicalResourceId), what: strings.ToLower(strings.ReplaceAll(state, "_", " "))}
 	switch {
-	case strings.HasSuffix(reason, " cancelled"): //nolint:misspell // CloudFormation's text, after another resource has failed
+	case strings.HasSuffix(reason, " cancelled"): //nolint:misspell // follows the failure of another resource; another text only adds a line
 		return e, false
 	case strings.HasSuffix(state, "_FAILED"):
 		e.what, e.isFault = e.what+": "+reason, true
@@ -129,7 +129,9 @@ func eventOf(from *types.StackEvent) (e event, matters bool) {
 	return e, true
 }
 
-// launches returns the activities of a stack's group since a time, the newest first. Its last 100 are enough.
+// launches returns the activities of a stack's group since a time, the newest first. The first page
+// is enough for a command that polls. No field tells a launch from a termination: if the text changes,
+// a refusal of EC2 only stays the stated cause after a later launch has overcome it.
 func (s *Session) launches(ctx context.Context, k *stack, since time.Time) ([]astypes.Activity, error) {
 	out, err := autoscaling.NewFromConfig(s.aws).DescribeScalingActivities(ctx, &autoscaling.DescribeScalingActivitiesInput{
 		AutoScalingGroupName: aws.String(cluster.GroupPrefix + k.cluster()), IncludeDeletedGroups: aws.Bool(true),
@@ -200,7 +202,7 @@ func (p *progress) failure(hint string) error {
 	}
 	if len(faults) == 0 {
 		text += "\ncause: " + cmp.Or(aws.ToString(p.stack.StackStatusReason), "CloudFormation names none")
-	} else if first := faults[0]; first.who == "Group" && strings.Contains(first.what, "signal") {
+	} else if first := faults[0]; first.who == "Group" && strings.Contains(first.what, "signal") { // another text only loses this hint
 		hint = "if no daemon has sent an event, check that the subnets reach AWS and that the image has the AWS CLI; etcd-appliance logs INSTANCE shows its console; " + hint
 	}
 	return cli.WithHint(errors.New(text), hint)

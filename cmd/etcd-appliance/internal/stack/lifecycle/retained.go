@@ -15,7 +15,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	route53types "github.com/aws/aws-sdk-go-v2/service/route53/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
@@ -85,6 +87,33 @@ func (s *Session) existing(ctx context.Context, r retained) (retained, error) {
 		r.key = aws.ToString(key.Arn)
 	}
 	return r, err
+}
+
+// isArchived reports whether a stack has left an archive. Its bucket can outlast a purge, with other content.
+func (s *Session) isArchived(ctx context.Context, k *stack) (is bool, err error) {
+	bucket, folder := k.retained().bucket, k.cluster()+"/"
+	if bucket == "" {
+		return false, nil
+	}
+	client, err := awsclient.ForBucket(ctx, bucket)
+	if err == nil {
+		in := &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &folder}
+		err = pages(&in.ContinuationToken, func() (*string, error) {
+			out, err := client.ListObjectsV2(ctx, in)
+			if err != nil {
+				return nil, err
+			}
+			is = slices.ContainsFunc(out.Contents, func(o s3types.Object) bool { return archive.IsObject(strings.TrimPrefix(aws.ToString(o.Key), folder)) })
+			if is {
+				return nil, nil
+			}
+			return out.NextContinuationToken, nil
+		})
+	}
+	if err != nil && !hasCode(err, "NoSuchBucket") {
+		return false, fmt.Errorf("read the bucket %s: %w", bucket, err)
+	}
+	return is, nil
 }
 
 // key returns nil if no key has the alias, ID or ARN.

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -23,6 +24,8 @@ type software struct {
 	arch    string
 	source  *release.Source
 	archive *release.Archive
+
+	isStored bool // a deleted stack has left it in the bucket
 }
 
 // openSoftware finds a release, and checks that it fits the parameters. The caller closes it.
@@ -68,10 +71,45 @@ func (w *software) versions() (list []string) {
 }
 
 func (w *software) String() string {
+	if w.isStored {
+		return "that of the deleted stack, for " + w.arch
+	}
 	if w.source != nil {
 		return fmt.Sprintf("%s for %s, built on this machine", w.source.Version, w.arch)
 	}
 	return fmt.Sprintf("for %s, with the SHA-256 checksum %s", w.arch, w.archive.SHA256)
+}
+
+// reuseRelease takes the release that a deleted cluster has left in the bucket, so that bringing it
+// back needs no Go. It does not take that of a failed stack, which may be the cause, nor that of
+// another template, whose settings and scripts may not fit it.
+func (c *creation) reuseRelease(ctx context.Context) error {
+	p, old := c.parameters, c.before.parameters
+	isUploaded := strings.HasPrefix(old["Source"], "s3://"+c.releases(old)+"/"+p["StackVersion"]+"/")
+	if !isUploaded || c.inherited.bucket+c.inherited.zone == "" { // the rest is purged too
+		return nil
+	}
+	if was, err := c.wasComplete(ctx, c.before); !was {
+		return err
+	}
+	text, err := c.templateOf(ctx, c.before)
+	if err != nil {
+		return err
+	}
+	var w *software
+	if text != c.template.text {
+		err = errors.New("it belongs to another template")
+	} else if w, err = c.openSoftware(ctx, old["Source"], &c.instance, p["EtcdVersion"]); err == nil && w.archive.SHA256 != old["SourceSha256"] {
+		w.close()
+		err = errors.New("its checksum has changed")
+	}
+	if err != nil {
+		c.warnings = append(c.warnings, "the former release is not reused: "+err.Error())
+		return ctx.Err()
+	}
+	w.isStored, c.software = true, w
+	p["Source"], p["SourceSha256"] = old["Source"], old["SourceSha256"]
+	return nil
 }
 
 // releases returns the bucket for the releases of all clusters in this account and region. A copy

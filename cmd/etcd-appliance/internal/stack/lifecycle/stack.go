@@ -28,7 +28,7 @@ type stack struct {
 func (s *Session) describe(ctx context.Context, name string) (*stack, error) {
 	out, err := cloudformation.NewFromConfig(s.aws).DescribeStacks(ctx, &cloudformation.DescribeStacksInput{StackName: &name})
 	switch {
-	case hasCode(err, "ValidationError") && strings.Contains(err.Error(), "does not exist"): // AWS has no specific error code
+	case hasCode(err, "ValidationError"): // no stack has the name, or can have it; AWS has no specific code
 		return nil, nil
 	case err != nil || len(out.Stacks) != 1:
 		return nil, fmt.Errorf("read the stack %s: %w", name, cmp.Or(err, errNoResult))
@@ -45,6 +45,17 @@ func (s *Session) describe(ctx context.Context, name string) (*stack, error) {
 		}
 	}
 	return found, nil
+}
+
+// templateOf returns the text of a stack's template. That of a deleted stack stays for 90 days.
+func (s *Session) templateOf(ctx context.Context, k *stack) (string, error) {
+	out, err := cloudformation.NewFromConfig(s.aws).GetTemplate(ctx, &cloudformation.GetTemplateInput{
+		StackName: k.StackId, TemplateStage: types.TemplateStageOriginal,
+	})
+	if err != nil {
+		return "", fmt.Errorf("read the template of %s: %w", k.name, err)
+	}
+	return aws.ToString(out.TemplateBody), nil
 }
 
 // stackOf returns a stack without its resources.

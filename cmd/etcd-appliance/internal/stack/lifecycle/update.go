@@ -145,20 +145,18 @@ func (s *Session) awaitEarlier(ctx context.Context, r *Request, k *stack) (*stac
 }
 
 func (u *update) planTemplate(ctx context.Context) error {
-	out, err := cloudformation.NewFromConfig(u.aws).GetTemplate(ctx, &cloudformation.GetTemplateInput{
-		StackName: u.stack.StackId, TemplateStage: types.TemplateStageOriginal,
-	})
+	stored, err := u.templateOf(ctx, u.stack)
 	if err != nil {
-		return fmt.Errorf("read the template of %s: %w", u.stack.name, err)
+		return err
 	}
-	text := aws.ToString(out.TemplateBody)
+	text := stored
 	if u.request.Release != "" {
 		text = templates.CloudFormation()
 	}
 	if u.template, err = parseTemplate(text); err != nil {
 		return err
 	}
-	u.template.isStored = text == aws.ToString(out.TemplateBody)
+	u.template.isStored = text == stored
 	for _, name := range u.stack.parameters.names() {
 		if !u.template.has(name) {
 			return refuse("install the newest etcd-appliance; to keep an edited template, set Source and SourceSha256 instead of --release",
