@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
@@ -303,5 +304,17 @@ func TestLifecycleStates(t *testing.T) {
 	}
 	if stateOf(nil) != states.InstanceUnknown {
 		t.Error("no state is a state")
+	}
+}
+
+func TestAskGroup_ReadsTheStackFromItsTag(t *testing.T) {
+	r := newRig(t, nil)
+	r.only(groupCall, awsfake.Fault{Edit: func(out any) {
+		g := &out.(*autoscaling.DescribeAutoScalingGroupsOutput).AutoScalingGroups[0]
+		g.Tags = append(g.Tags, asgtypes.TagDescription{Key: aws.String("aws:cloudformation:stack-id"), Value: aws.String("the stack")})
+	}})
+	r.know()
+	if got := r.Observe().Group.Stack; got != "the stack" {
+		t.Errorf("the stack is %q", got)
 	}
 }

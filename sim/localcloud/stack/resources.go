@@ -199,9 +199,6 @@ func createInstance(s *Stack, id string) (attributes, error) {
 		AutoScalingGroupName: aws.String(s.nameOf(id)), MinSize: aws.Int32(1), MaxSize: aws.Int32(1), AvailabilityZones: []string{s.aws.Region + "a"},
 		LaunchTemplate: &astypes.LaunchTemplateSpecification{LaunchTemplateId: aws.String(template["Ref"])},
 	}
-	if s.id != "" {
-		in.Tags = append(in.Tags, astypes.Tag{Key: aws.String("aws:cloudformation:stack-id"), Value: aws.String(s.id), PropagateAtLaunch: aws.Bool(false)})
-	}
 	for _, tag := range p.list("Tags") {
 		in.Tags = append(in.Tags, astypes.Tag{Key: tag.text("Key"), Value: tag.text("Value"), PropagateAtLaunch: aws.Bool(true)})
 	}
@@ -228,6 +225,9 @@ func createGroup(s *Stack, id string) (attributes, error) {
 		InstanceMaintenancePolicy: p.maintenance(), TerminationPolicies: p.texts("TerminationPolicies"),
 		AvailabilityZones: []string{s.aws.Region + "a", s.aws.Region + "b", s.aws.Region + "c"}, // subnets are not modelled
 		Tags:              awsfake.StackTags(s.Name, id),
+	}
+	if s.id != "" {
+		in.Tags = append(in.Tags, astypes.Tag{Key: aws.String("aws:cloudformation:stack-id"), Value: aws.String(s.id), PropagateAtLaunch: aws.Bool(false)})
 	}
 	for _, tag := range p.list("Tags") {
 		in.Tags = append(in.Tags, astypes.Tag{Key: tag.text("Key"), Value: tag.text("Value"), PropagateAtLaunch: aws.Bool(*tag.text("PropagateAtLaunch") == "true")})

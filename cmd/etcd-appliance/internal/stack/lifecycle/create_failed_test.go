@@ -94,7 +94,9 @@ func (d *desk) failsAfterClaim(set ...string) {
 		for d.instances() == "" {
 			time.Sleep(10 * time.Millisecond)
 		}
-		d.claim(strings.Fields(d.instances())...)
+		g, err := d.session.group(d.Context(), "prod")
+		d.must(err)
+		d.claimOf(g.tag("aws:cloudformation:stack-id"), strings.Fields(d.instances())...)
 		time.Sleep(100 * time.Millisecond) // until they run
 		d.cloud.Stacks().ShortenTimeout(time.Nanosecond)
 	}}
