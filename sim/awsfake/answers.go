@@ -30,3 +30,6 @@ const (
 
 // SetAnswers replaces Options.Answers.
 func (c *Cloud) SetAnswers(a Answers) { c.opt.Answers = a }
+
+// SetScaleInAwaitsLaunch replaces the option of that name.
+func (c *Cloud) SetScaleInAwaitsLaunch(awaits bool) { c.opt.ScaleInAwaitsLaunch = awaits }

@@ -79,6 +79,9 @@ func (s *Session) followUpdate(ctx context.Context, before *stack, cancels bool)
 		return nil
 	})
 	if !r.begun.IsZero() {
+		if err == nil && p.stack.StackStatus == types.StackStatusUpdateRollbackComplete {
+			err = r.awaitScaleIn(ctx, p.stack)
+		}
 		r.close(ctx, p.stack)
 	}
 	if err == nil && r.canceled != "" && p.stack.StackStatus == types.StackStatusUpdateComplete {

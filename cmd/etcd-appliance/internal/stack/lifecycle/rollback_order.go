@@ -69,6 +69,28 @@ func (r *rollback) step(ctx context.Context, k *stack) (isFree bool, err error) 
 	return err == nil && (r.onlyFollows || m != nil && !m.isRefreshing() && !m.isCanceling()), err
 }
 
+// awaitScaleIn continues the steps while the group has more instances than it desires, and some are
+// launching. A stack can be rolled back before that scale-in, which must not find the members unprotected.
+func (r *rollback) awaitScaleIn(ctx context.Context, k *stack) error {
+	return r.await(ctx, func(ctx context.Context) (bool, error) {
+		g, err := r.groupOf(ctx, k)
+		if g == nil || r.onlyFollows || time.Since(r.begun) > longestProtection {
+			return err == nil, err
+		}
+		if g.surplus() <= 0 || len(g.instancesIn(string(astypes.LifecycleStatePending))) == 0 {
+			return true, nil
+		}
+		_, err = r.step(ctx, k)
+		return false, err
+	})
+}
+
+// surplus returns by how many the instances that serve or launch exceed the desired capacity.
+func (g *group) surplus() int {
+	active := len(g.instancesIn(string(astypes.LifecycleStateInService))) + len(g.instancesIn(string(astypes.LifecycleStatePending)))
+	return active - int(aws.ToInt32(g.DesiredCapacity))
+}
+
 // look returns nil if the refresh or the stack has changed while the group was read.
 func (r *rollback) look(ctx context.Context, k *stack) (*moment, error) {
 	g, err := r.groupOf(ctx, k)
@@ -76,7 +98,7 @@ func (r *rollback) look(ctx context.Context, k *stack) (*moment, error) {
 		r.onlyFollows = err == nil
 		return nil, err
 	}
-	m := &moment{isUpdating: k.StackStatus != types.StackStatusUpdateRollbackInProgress}
+	m := &moment{isUpdating: k.StackStatus == types.StackStatusUpdateInProgress || k.StackStatus == types.StackStatusUpdateRollbackFailed}
 	if m.refresh, err = r.newestRefresh(ctx, g); err != nil {
 		return nil, err
 	}
@@ -156,15 +178,20 @@ func (r *rollback) decide(m *moment) (protects bool, next *astypes.Instance) {
 	case m.isRefreshing() && (m.isUpdating || aws.ToString(m.refresh.InstanceRefreshId) == r.canceled):
 		protects, goesAnyway = true, func(*astypes.Instance) bool { return false }
 	case m.isRefreshing(): // the rollback's
-		// It can skip an unhealthy member that has the earlier version, beside which no other joins.
+		// It skips instances with the earlier version. But no other joins beside an unhealthy member,
+		// and the scale-in to the earlier size can still be due.
 		hasWork := slices.ContainsFunc(g.Instances, func(i astypes.Instance) bool { return m.isOutdated(&i) })
+		surplus := g.surplus()
+		if hasWork {
+			surplus-- // the refresh's own launch
+		}
 		goesAnyway = func(i *astypes.Instance) bool {
-			return m.isOutdated(i) || hasWork && i.LifecycleState == astypes.LifecycleStateInService
+			return surplus > 0 || m.isOutdated(i) || hasWork && i.LifecycleState == astypes.LifecycleStateInService
 		}
 	default:
 		protects = m.isUpdating || isCanceling || len(launching) > 0 || serving < desired
 		goesAnyway = func(i *astypes.Instance) bool {
-			return serving+len(launching) > desired || isCanceling && slices.Contains(r.inFlight, aws.ToString(i.InstanceId))
+			return g.surplus() > 0 || isCanceling && slices.Contains(r.inFlight, aws.ToString(i.InstanceId))
 		}
 	}
 	for i := range g.Instances {

@@ -123,14 +123,19 @@ func TestRollback_KeepsHealthyMembersHoweverAWSCancels(t *testing.T) {
 
 // The rollback's scale-in has the choice between the members and two instances that do not serve.
 func TestRollback_OfLargerSizeKeepsHealthyMembers(t *testing.T) {
-	underEachAnswer(t, func(d *desk) {
-		d.leaveUpdate("Ami=ami-0bad", "InstanceCount=5")
-		d.holds.Store(true)
-		d.badStays.Store(false) // they do not vote: the cluster would have no quorum
-		d.releaseAt("rollback in progress")
-		d.expect(d.cancelsInTime(), "prod is rolled back and healthy")
-		d.expectUnharmed(3)
-	})
+	for _, awaits := range []bool{false, true} {
+		t.Run(fmt.Sprint("scale-in waits: ", awaits), func(t *testing.T) {
+			underEachAnswer(t, func(d *desk) {
+				d.cloud.Do(func(c *awsfake.Cloud) { c.SetScaleInAwaitsLaunch(awaits) })
+				d.leaveUpdate("Ami=ami-0bad", "InstanceCount=5")
+				d.holds.Store(true)
+				d.badStays.Store(false) // they do not vote: the cluster would have no quorum
+				d.releaseAt("rollback in progress")
+				d.expect(d.cancelsInTime(), "prod is rolled back and healthy")
+				d.expectUnharmed(3)
+			})
+		})
+	}
 }
 
 // Somebody has canceled the update in the console, where nothing ends its refresh.
@@ -304,6 +309,12 @@ func TestRollback_EndsOnlyWhatTheClusterCanLose(t *testing.T) {
 	}{
 		{"all healthy", "hhh", nil, false, -1},
 		{"the rollback's own launch", "hhhg", nil, false, -1},
+		{"launches of a larger size, with the earlier settings", "hhhgg", nil, true, 3},
+		{"one of them, and nothing to replace", "hhhg", func(m *moment) {
+			for i := range m.group.Instances {
+				m.group.Instances[i].LaunchTemplate = m.group.LaunchTemplate
+			}
+		}, true, 3},
 		{"a launch", "hhhn", nil, true, 3},
 		{"a voter that does not serve", "hhhv", nil, true, 3},
 		{"a member in service", "hhu", nil, true, 2},
