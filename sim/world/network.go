@@ -100,6 +100,15 @@ func (n *Network) extend(i *isolation) {
 	*i.cuts = n.Between(func(from, to *Node) bool {
 		return !from.Terminated && !to.Terminated && slices.Contains(i.inside, from) != slices.Contains(i.inside, to)
 	})
+	for _, node := range i.inside {
+		for _, old := range n.world.External { // they are in no availability zone of the group
+			if !node.Terminated {
+				*i.cuts = append(*i.cuts,
+					etcdfake.Break{From: node.Address, To: old.Address, Ports: etcdfake.AllPorts},
+					etcdfake.Break{From: old.Address, To: node.Address, Ports: etcdfake.AllPorts})
+			}
+		}
+	}
 	n.Restore()
 }
 
