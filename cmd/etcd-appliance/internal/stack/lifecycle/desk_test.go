@@ -67,6 +67,9 @@ func newDesk(t *testing.T) *desk {
 	var err error
 	d.cloud, err = localcloud.New(localcloud.Options{Cloud: awsfake.Options{Fault: func(call awsfake.Call) (f awsfake.Fault) {
 		stored, _ := d.failing.Load(call.Action)
+		if interrupt, is := stored.(context.CancelFunc); is {
+			interrupt()
+		}
 		f.Err, _ = stored.(error)
 		return f
 	}}})

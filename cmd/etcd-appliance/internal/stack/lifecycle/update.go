@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -67,7 +68,11 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 		u.observe, u.checkVersion, u.checkSettings, u.checkSpace, u.checkSpeed, u.checkClients, u.checkKey,
 		u.planChanges, u.checkReadable, u.checkChanges, u.checkHealth, u.checkLosses,
 	} {
-		if err := step(ctx); err != nil {
+		err := step(ctx)
+		if ctx.Err() != nil { // in whichever request or wait Ctrl-C has come
+			return ui.ErrCanceled
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -254,7 +259,7 @@ func (u *update) planChanges(ctx context.Context) (err error) {
 		return nil
 	}
 	if u.changes, err = u.createChangeSet(ctx, u.stack, u.template, u.parameters); err != nil {
-		return beforeChange(err)
+		return err
 	}
 	if lines := u.differences(); u.changes.isEmpty && len(lines) > 0 {
 		return refuse("add --release "+OwnRelease+" for a newer template, or change it together with another parameter",

@@ -215,8 +215,10 @@ func TestInterruption_BeforeAnyChangeSaysThatNothingContinues(t *testing.T) {
 	failed := map[string]error{
 		"the next status": u.observeWhile(interruptedAt("its next status"), time.Minute, func() error { return errors.New("its next status") }),
 	}
-	d.failing.Store("DescribeChangeSet", awsfake.Error("Throttling", "later"))
-	failed["the change set"] = d.session.Update(interruptedAt("list the changes"), &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}})
+	planning, interruptPlan := context.WithCancel(t.Context())
+	d.failing.Store("GetLogEvents", interruptPlan)
+	failed["the plan"] = d.session.Update(planning, &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}})
+	d.failing.Clear()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	d.session.Out = actAt{&d.out, "Waiting for the leader", interrupt}
