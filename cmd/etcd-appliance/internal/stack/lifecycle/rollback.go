@@ -174,8 +174,7 @@ func (s *Session) cancelUpdate(ctx context.Context, name string) error {
 		if yes, err := s.approves(ctx, k.parameters, s.Confirm, "Roll back "+k.name+"?"); !yes {
 			return err
 		}
-	} else if s.DryRun {
-		s.say("The last update of %s is being rolled back.", k.name)
+	} else if s.StopsAt("Continues", "the rollback of "+k.name+": it protects healthy members, and terminates unhealthy ones first") {
 		return nil
 	}
 	if k.StackStatus == types.StackStatusUpdateRollbackFailed {
