@@ -387,3 +387,18 @@ func momentOf(instances string) *moment {
 	}
 	return m
 }
+
+func TestCancel_PlansAChangeDuringARollback(t *testing.T) {
+	d := releasedDesk(t)
+	d.leaveUpdate("Ami=ami-0bad")
+	d.failing.Store("CompleteLifecycleAction", awsfake.Error("ValidationError", "held by the test"))
+	_, err := cloudformation.NewFromConfig(d.session.aws).CancelUpdateStack(t.Context(), &cloudformation.CancelUpdateStackInput{StackName: d.stack().StackId})
+	d.must(err)
+	d.must(d.session.await(t.Context(), func(context.Context) (bool, error) { return d.stack().is("UPDATE_ROLLBACK"), nil }))
+	d.session.DryRun = true
+	d.expect(d.typed("--cancel"), "Continues +the rollback of prod")
+	d.expectUnprotected()
+	if !d.session.Plan.Changes {
+		t.Error("the plan changes nothing, although the command protects and terminates instances")
+	}
+}
