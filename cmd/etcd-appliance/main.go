@@ -28,7 +28,7 @@ cluster that forms, repairs and publishes itself.`,
 	cli.AddTask(root, "Recover", newRestoreCommand(), newRecoverCommand(), newArchiveCommand(), newKeptCommand())
 	cli.AddTask(root, "Upgrade and migrate", newPreflightCommand(), newRollCommand(), newUnlockCommand(), newMigrateCommand())
 	cli.AddTask(root, "Manage certificates", newCertCommand(), newAllowCommand(), newDismissCommand(), newCACommand(), newSecureCommand(), newRekeyCommand())
-	cli.AddTask(root, "Install", newTemplateCommand(), newRunCommand(), newVersionCommand(), newManCommand(), newObserveCommand())
+	cli.AddTask(root, "Install", newTemplateCommand(), newRunCommand(), newVersionCommand(), newManCommand(), newObserveCommand(), newDrillClientCommand())
 	command.AddAccountFlags(root)
 	for _, name := range []string{"demo", "cloud", "sim", "bench", "diagram"} {
 		root.AddCommand(newMovedCommand(name))

@@ -25,6 +25,14 @@ type Progress struct {
 	Err           error         // of the last attempt that failed
 }
 
+// Reading is what a client on another machine reports.
+type Reading struct {
+	Acked     int           // all acknowledged writes
+	Lost      int           // those of them that are lost, and that no earlier reading has counted
+	FirstLost int           // how many writes were acknowledged before the first of these
+	Wait      time.Duration // the longest gap since the last reading
+}
+
 // Log records attempts to write. The zero value is ready, and any goroutine may use it.
 type Log struct {
 	mu       sync.Mutex

@@ -98,8 +98,8 @@ func (c *client) awaitWrite(ctx context.Context) error {
 	})
 }
 
-// lost counts the acknowledged writes that a member lacks.
-func (c *client) lost(ctx context.Context, member string) (int, error) {
+// lost returns the acknowledged writes that a member lacks.
+func (c *client) lost(ctx context.Context, member string) ([]writelog.Write, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	var lost []writelog.Write
@@ -107,9 +107,9 @@ func (c *client) lost(ctx context.Context, member string) (int, error) {
 		lost, err = c.log.Lost(ctx, etcd, c.prefix)
 		return err
 	}); err != nil {
-		return 0, fmt.Errorf("read the keys back from %s: %w", member, err)
+		return nil, fmt.Errorf("read the keys back from %s: %w", member, err)
 	}
-	return len(lost), nil
+	return lost, nil
 }
 
 // foreign counts the keys that belong neither to a drill nor to the daemons.

@@ -177,11 +177,11 @@ func (d *Drill) lost(ctx context.Context) (worst int, err error) {
 		return 0, err
 	}
 	for _, member := range members {
-		n, err := d.client.lost(ctx, member)
+		lost, err := d.client.lost(ctx, member)
 		if err != nil {
 			return 0, err
 		}
-		worst = max(worst, n)
+		worst = max(worst, len(lost))
 	}
 	return worst, nil
 }
