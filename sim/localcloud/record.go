@@ -34,6 +34,9 @@ type recording struct {
 	requests map[string]map[string]Request // nil until Record is called
 }
 
+// WalkSuffix follows a caller's name for the requests that the walk makes itself, with the same credentials.
+const WalkSuffix = "/walk"
+
 // Record starts to record the requests of instances, and those that etcd-appliance makes elsewhere.
 func (s *Server) Record() {
 	s.recording.mu.Lock()
@@ -65,6 +68,9 @@ func (s *Server) record(r *http.Request, caller, region, service string) {
 	source := cmp.Or(s.groupOf(caller), caller)
 	if source == caller && !strings.Contains(r.UserAgent(), "app/etcd-appliance") {
 		return
+	}
+	if strings.Contains(r.UserAgent(), "app/etcd-appliance-walk") {
+		source += WalkSuffix
 	}
 	call := recordedCall{Server: s, Request: r, service: service, region: region}
 	if service != "s3" {
@@ -149,8 +155,15 @@ func (c *recordedCall) forQuery() Request {
 }
 
 func (c *recordedCall) forInstance(action, id string) Request {
-	key, group := ":ResourceTag/"+awsfake.GroupNameTag, c.groupOf(id)
-	return Request{Action: action, Resource: c.arn("ec2", "instance/"+id), Context: map[string]any{c.service + key: group, "aws" + key: group}}
+	r := Request{Action: action, Resource: c.arn("ec2", "instance/"+id), Context: map[string]any{}}
+	c.Do(func(cloud *awsfake.Cloud) {
+		i, _ := cloud.Instance(id)
+		name, _ := i.Tag("Name")
+		for key, value := range map[string]string{awsfake.GroupNameTag: i.Group, "Name": name} {
+			r.Context[c.service+":ResourceTag/"+key], r.Context["aws:ResourceTag/"+key] = value, value
+		}
+	})
+	return r
 }
 
 func (c *recordedCall) forJSON() []Request {

@@ -111,7 +111,7 @@ func New(o Options) (*Server, error) {
 	s.monitoring, s.signals = map[string]*monitoring{}, map[string]string{}
 	s.missing.answers = map[dns.Question]cachedAnswer{}
 	s.opt.Cloud.Now, s.zoneVPCs = time.Now, map[string]route53types.VPC{}
-	s.stacks = &stack.Service{Context: ctx, IsSignaled: func(name string) bool { return s.Signal(name) == "SUCCESS" }}
+	s.stacks = &stack.Service{Context: ctx, Drop: s.drop, IsSignaled: func(name string) bool { return s.Signal(name) == "SUCCESS" }}
 	if o.Cloud.Fault != nil {
 		s.opt.Cloud.Fault = s.recordLaunches(o.Cloud.Fault)
 	}

@@ -25,7 +25,7 @@ func (v *Service) begin(d *deployment, status types.StackStatus, operation func(
 		defer close(done)
 		defer cancel()
 		stopPrevious()
-		d.engine.ctx = ctx
+		d.engine.ctx, d.engine.drop = ctx, v.Drop
 		d.engine.created = func(id string, err error) { v.record(d, id, "CREATE", err) }
 		last := operation(d)
 		v.mu.Lock()

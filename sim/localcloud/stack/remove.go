@@ -15,8 +15,7 @@ import (
 
 var errRetained = errors.New("retained")
 
-// remove takes a resource out of the stack, and deletes it unless its policy retains it. Resources
-// with generated names and without data are only forgotten.
+// remove takes a resource out of the stack, and deletes it unless its policy retains it.
 func (s *Stack) remove(id string, retaining []string) (err error) {
 	name := aws.String(s.resources[id]["Ref"])
 	switch policy := field(field(&s.template.Resources, id), "DeletionPolicy"); {
@@ -32,6 +31,10 @@ func (s *Stack) remove(id string, retaining []string) (err error) {
 		_, err = route53.NewFromConfig(s.aws).DeleteHostedZone(s.ctx, &route53.DeleteHostedZoneInput{Id: name})
 	case s.typeOf(id) == "AWS::S3::Bucket":
 		_, err = s3.NewFromConfig(s.aws, pathStyle).DeleteBucket(s.ctx, &s3.DeleteBucketInput{Bucket: name})
+	case s.typeOf(id) == "AWS::EC2::Instance":
+		err = s.removeInstance(id)
+	case s.drop != nil:
+		s.drop(s.typeOf(id), *name)
 	}
 	if err == nil || errors.Is(err, errRetained) {
 		delete(s.resources, id)

@@ -199,6 +199,9 @@ func createInstance(s *Stack, id string) (attributes, error) {
 		AutoScalingGroupName: aws.String(s.nameOf(id)), MinSize: aws.Int32(1), MaxSize: aws.Int32(1), AvailabilityZones: []string{s.aws.Region + "a"},
 		LaunchTemplate: &astypes.LaunchTemplateSpecification{LaunchTemplateId: aws.String(template["Ref"])},
 	}
+	if in.Tags, err = s.roleTags(); err != nil {
+		return nil, err
+	}
 	for _, tag := range p.list("Tags") {
 		in.Tags = append(in.Tags, astypes.Tag{Key: tag.text("Key"), Value: tag.text("Value"), PropagateAtLaunch: aws.Bool(true)})
 	}
@@ -211,7 +214,7 @@ func createInstance(s *Stack, id string) (attributes, error) {
 	if err != nil {
 		return nil, err
 	}
-	return attributes{"Ref": *out.Reservations[0].Instances[0].InstanceId}, nil
+	return attributes{"Ref": *out.Reservations[0].Instances[0].InstanceId, "template": template["Ref"]}, nil
 }
 
 func createGroup(s *Stack, id string) (attributes, error) {

@@ -25,6 +25,7 @@ type Service struct {
 	AWS        aws.Config
 	Context    context.Context         // ends the operations
 	IsSignaled func(stack string) bool // by its group
+	Drop       func(kind, id string)   // deletes a resource for which the cloud has no request
 
 	mu      sync.Mutex
 	stacks  []*deployment
@@ -83,6 +84,18 @@ func (v *Service) ID(name string) string {
 		return *d.StackId
 	}
 	return ""
+}
+
+// Names returns the stacks that are not deleted.
+func (v *Service) Names() (names []string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, d := range v.stacks {
+		if d.StackStatus != types.StackStatusDeleteComplete {
+			names = append(names, *d.StackName)
+		}
+	}
+	return names
 }
 
 // PolicyOf returns the policy of the instance role of the last stack with a name.

@@ -30,6 +30,7 @@ type Stack struct {
 	id      string
 	suffix  string                     // of generated names
 	created func(id string, err error) // may be nil
+	drop    func(kind, id string)      // see [Service.Drop]
 	isPlan  bool                       // nothing is created
 
 	// These are of the running update.
