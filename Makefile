@@ -247,16 +247,35 @@ dist-test: dev ## slow: build the release for this machine and for macOS, instal
 	@mkdir -p $(@D)
 	sim/localcloud/machine/base.sh $@
 
+WALKER := bin/walk
+.PHONY: $(WALKER)
+$(WALKER):
+	go build $(TAGS) -ldflags '-s -w' -o $@ ./cmd/internal/walk
+
+# This is the only target that uses AWS. It must be named on the command line, and so must the
+# account: a variable of the environment could be left from something else.
+ifneq ($(filter aws-test,$(MAKECMDGOALS)),)
+ifneq ($(origin ACCOUNT),command line)
+$(error make aws-test creates resources that cost money. Name the account: make aws-test ACCOUNT=123456789012)
+endif
+.PHONY: aws-test
+aws-test: build $(WALKER) ## take a new cluster through its life on AWS, in ACCOUNT=; it costs money: docs/dev/aws-test.md
+	$(if $(ARCHIVE),,$(MAKE) dist ARCHES=amd64 ARCHIVE_ONLY=yes)
+	$(WALKER) --account '$(ACCOUNT)' --program $(DAEMON) --report .cache/aws-test.txt \
+		--release $(or $(ARCHIVE),.cache/dist/etcd-appliance_*_linux_amd64.tar.gz) $(ARGS)
+endif
+
 # What machines boot: their disk, this release, and the daemon of the release before.
 .PHONY: machines
-machines: $(IAM) .cache/machines/base .cache/released/$(PREVIOUS)/etcd-appliance
+machines: $(IAM) $(WALKER) .cache/machines/base .cache/released/$(PREVIOUS)/etcd-appliance
 	$(if $(ARCHIVE),,$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) MACOS=)
 	cp .cache/released/$(PREVIOUS)/etcd-appliance .cache/machines/previous
 
 # The tests that take the stack of create through its life.
-WALK := ^(TestManual|TestMistakes|TestApplication)$$
+WALK := ^(TestWalk|TestManual|TestApplication)$$
 
-# MACHINES=keep keeps the machines running until Ctrl-C, and TESTFLAGS='-run TestCluster/form' selects tests: docs/dev/testing.md.
+# MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and
+# STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.
 .PHONY: machine-test walk machine-rest
 machine-test: ## slow: boot machines that install the release as on EC2, and run walk and machine-rest on them
 walk: ## slow: take the stack of create through its life, on booted machines

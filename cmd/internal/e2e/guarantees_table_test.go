@@ -19,7 +19,7 @@ var proofs = map[string]proof{
 	"A daemon crashes":              {"crash_every_command daemon_gone", []string{"TestCluster/daemon is killed", "TestGuarantees_HoldUnderSilentFaults/frozen daemon"}},
 	"The leader cannot reach AWS":   {"archive_leader_cut_off archive_two_cut_off", []string{"TestLeadership_MovesFromLeaderThatCannotArchive"}},
 	"Upgrade, refresh or migration": {"upgrade refresh migrate", []string{"TestLife/upgrade", "TestUpgrade_FinishesByInstanceRefresh", "TestMigrate_In"}},
-	"An update has a wrong setting": {"refresh_harmful", []string{"TestMistakes/update rolls back", "TestMistakes/a plain update is rolled back by AWS"}},
+	"An update has a wrong setting": {"refresh_harmful", []string{"TestWalk/rollback", "TestMistakes/a plain update is rolled back by AWS"}},
 	"One etcd, instance or availability zone fails": {
 		"etcd_crash replace_leader zone_lost detached_stopped", []string{"TestLife/replace", "TestClients/silent death", "TestCluster/one reboots"},
 	},

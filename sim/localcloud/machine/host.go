@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -32,20 +33,39 @@ func Isolate(parent string) (dir string, status int, err error) {
 		}
 		return dir, 0, nil
 	}
-	if err := cleanOldRuns(parent); err != nil {
+	var lock *os.File
+	if err := inTurn(parent, func() error {
+		if err := cleanOldRuns(parent); err != nil {
+			return err
+		}
+		if dir, err = os.MkdirTemp(parent, prefix); err == nil {
+			lock, err = lockDir(dir)
+		}
+		return err
+	}); err != nil {
 		return "", 1, err
 	}
-	disks, err := os.MkdirTemp(parent, prefix)
+	status, err = runIsolated(dir)
+	// This also cleans up after the runs that this one has started.
+	return "", status, errors.Join(err, lock.Close(), inTurn(parent, func() error { return cleanOldRuns(parent) }))
+}
+
+// inTurn keeps a run from taking another one's directory for an old one before that is locked.
+func inTurn(parent string, do func() error) error {
+	lock, err := os.Open(parent)
 	if err != nil {
-		return "", 1, err
-	}
-	lock, err := lockDir(disks)
-	if err != nil {
-		return "", 1, err
+		return err
 	}
 	defer lock.Close()
-	status, err = runIsolated(disks)
-	return "", status, errors.Join(err, clean(disks))
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return fmt.Errorf("lock %s: %w", parent, err)
+	}
+	return do()
+}
+
+// Outside returns an environment in which [Isolate] starts another run, beside this one.
+func Outside(env []string) []string {
+	return slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, inside+"=") })
 }
 
 // lockDir locks the directory of a run until this process ends.

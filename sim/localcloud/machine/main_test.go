@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -63,6 +64,24 @@ func long(t *testing.T) {
 		t.Skip(skipReason)
 	}
 	t.Parallel()
+}
+
+// alone starts a long test that needs an account to itself. It runs the test again in a process
+// with another cloud, and reports whether this is that process.
+func alone(t *testing.T) bool {
+	t.Helper()
+	const marker = "MACHINES_ALONE"
+	if os.Getenv(marker) == t.Name() {
+		return true
+	}
+	long(t)
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.v", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
+	cmd.Env = append(machine.Outside(os.Environ()), marker+"="+t.Name())
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	if err := cmd.Run(); err != nil {
+		t.Fatal(err)
+	}
+	return false
 }
 
 var shortTest sync.Mutex

@@ -3,6 +3,7 @@ package machine_test
 import (
 	"encoding/json"
 	"errors"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -15,37 +16,42 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
-	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/iamtest"
 )
 
 // user is a new user, who knows the cluster only from the program's output.
 type user struct{ *laptop }
 
-// TestManual does every task of the manual from a laptop without a route, etcdctl or the AWS CLI.
+// TestManual does the tasks of the manual that the walk lacks, from a laptop without a route, etcdctl
+// or the AWS CLI.
 func TestManual(t *testing.T) {
-	long(t)
+	if !alone(t) { // it publishes an image for all stacks
+		return
+	}
 	u := user{laptopOf(t, &cluster{name: "shop", stopWatching: func() {}})}
-	u.caller, u.release = "admin@kim", []string{"--release", release}
+	u.caller = "admin@kim"
 	cloud.Record()
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
-		{"create", u.createsShop}, {"admit", u.enforces}, {"logs and replace", u.replaces}, {"revert", u.revertsDeletion},
-		{"snapshot", u.restoresSnapshot}, {"recover", u.pastesRemedy}, {"delete", u.deletesShop},
+		{"create", u.createsShop}, {"scale", u.scales}, {"mistakes", u.refusesMistakes},
+		{"admit", u.enforces}, {"logs and replace", u.replaces}, {"revert", u.revertsDeletion}, {"revert an odd key", u.revertsOddKey},
+		{"snapshot", u.restoresSnapshot}, {"recover", u.pastesRemedy},
 	} {
 		t.Run(step.name, step.run)
 	}
-	policy, err := exec.CommandContext(t.Context(), product, "template", "operator-policy", "--cluster-name", "shop", "--region", region, "--account", awsfake.AccountID).Output()
+	iamtest.Allows(t, "the operator", operatorPolicy(t, "shop"), cloud.TakeRequests(u.caller),
+		"logs:GetLogEvents", "autoscaling:TerminateInstanceInAutoScalingGroup", "s3:PutObject")
+}
+
+func operatorPolicy(t *testing.T, cluster string) string {
+	t.Helper()
+	policy, err := exec.CommandContext(t.Context(), product, "template", "operator-policy", "--cluster-name", cluster, "--region", region, "--account", awsfake.AccountID).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	// list also asks for the health of other tests' clusters, which the policy for shop must not allow.
-	requests := slices.DeleteFunc(cloud.TakeRequests(u.caller), func(r localcloud.Request) bool {
-		return r.Action == "logs:GetLogEvents" && !strings.Contains(r.Resource, ":log-group:/etcd-appliance/shop:")
-	})
-	iamtest.Allows(t, "the operator", string(policy), requests, "logs:GetLogEvents", "autoscaling:TerminateInstanceInAutoScalingGroup", "s3:PutObject")
+	return string(policy)
 }
 
 func (u user) types(t *testing.T, input string, code int, pattern, line string) string {
@@ -82,13 +88,37 @@ const allHealthy = "^Healthy. 3 of 3"
 
 func (u user) createsShop(t *testing.T) {
 	// With the stack's 15 s, the automatic recovery would come before the remedy is pasted.
-	create := "create shop --env ETCD_APPLIANCE_DNS_TTL=2s --env ETCD_APPLIANCE_DNS_PROPAGATION=0s --env ETCD_APPLIANCE_RECOVER_AFTER=5m " + strings.Join(u.release, " ")
+	create := "create shop --instances 1 --email you@example.org --env ETCD_APPLIANCE_DNS_TTL=2s --env ETCD_APPLIANCE_DNS_PROPAGATION=0s --env ETCD_APPLIANCE_RECOVER_AFTER=5m --release " + release
 	u.types(t, "", 0, `"changes": true.*"label": "Cost"`, create+" --json")
-	u.types(t, "y\n", 0, "waiting for the instances to form.*shop is ready", create)
-	u.types(t, "", 0, `shop +Healthy +3\.7\S* +3 m6i.large`, "list")
+	cloud.FailFirstLaunch(u.group())
+	u.types(t, "y\n", 0, "Authentication Failure.*waiting for the instances to form.*shop is ready.*confirm the email", create)
 	u.types(t, "", 0, "OnQuorumLoss +recover.*Endpoint +https://shop.*ETCD_APPLIANCE_DNS_TTL +2s", "settings shop")
-	u.types(t, "", 0, "started: create --env .*, by.*admin/kim.*ended: create", "events shop")
+	u.types(t, "", 0, "started: create .*--env .*, by.*admin/kim.*ended: create", "events shop")
 	u.types(t, "", 0, "^shop\n|\nshop\n", "__complete status sh")
+}
+
+func (u user) scales(t *testing.T) {
+	first, _ := u.awaits(t, "^Healthy")
+	cloud.Stacks().PublishImage("ami-02")
+	u.types(t, "", 0, "Nothing to change", "update shop")
+	u.types(t, "y\n", 0, `InstanceCount from 1 to 3.*are not replaced.*updated and healthy`, "update shop --instances 3")
+	if members, _ := u.awaits(t, allHealthy); !slices.ContainsFunc(members, func(m listedMember) bool { return m.Instance == first[0].Instance }) {
+		t.Errorf("the members are %v, want %s among them", members, first[0].Instance)
+	}
+	u.types(t, "", 0, `shop +Healthy +3\.7\S* +3 m6i.large`, "list")
+}
+
+func (l *laptop) refusesMistakes(t *testing.T) {
+	for pattern, flag := range map[string]string{
+		"would raise the alarm NOSPACE.*such as 8G":                 "--etcd-arg=" + forgottenUnit,
+		"no flag --quota-backend-byte\n.*use --quota-backend-bytes": "--etcd-arg=" + misspeltFlag,
+		`cannot be "lots"`:                     "--etcd-arg=--quota-backend-bytes=lots",
+		`the release has etcd .*, and not 3.9`: "--etcd-version=3.9",
+	} {
+		l.run(t, "y\n", 1, pattern, "update", "--stack", l.name, flag)
+	}
+	l.run(t, "y\n", 1, "and not 3.9", "roll", "--stack", l.name, "--to", "3.9")
+	l.run(t, "", 0, "The archive has no kept data.*On i-.*No data is kept", "kept", "list", "--stack", l.name)
 }
 
 func (u user) enforces(t *testing.T) {
@@ -101,17 +131,23 @@ func (u user) enforces(t *testing.T) {
 	u.types(t, "n\n", 1, "Admits +app: /app/.*Locks out +the clients of /legacy/.*Connected.*canceled", admit)
 	u.types(t, "", 0, "Authentication Status: false", "etcdctl auth status --stack shop")
 	u.types(t, "y\n", 0, "Authentication is enabled.*export ETCDCTL_CACERT=", admit)
-	members, _ := u.awaits(t, allHealthy)
-	app, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + members[0].Address + ":2379"}, TLS: u.identity(t), DialTimeout: 10 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer app.Close()
+	app := u.connect(t)
 	put(t, app, "/app/key", "first")
 	if _, err := app.Get(t.Context(), "/legacy/a"); !errors.Is(err, rpctypes.ErrPermissionDenied) {
 		t.Errorf("another prefix: got %v, want a refusal", err)
 	}
 	u.types(t, "y\n", 0, "/app/key\nfirst\n", "etcdctl --stack shop get /app/ --prefix")
+}
+
+// connect returns a client with the files of admit.
+func (u user) connect(t *testing.T) *clientv3.Client {
+	members, _ := u.awaits(t, allHealthy)
+	app, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + members[0].Address + ":2379"}, TLS: u.identity(t), DialTimeout: 10 * time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { app.Close() })
+	return app
 }
 
 func (u user) replaces(t *testing.T) {
@@ -150,6 +186,27 @@ func (u user) revertsDeletion(t *testing.T) {
 	u.types(t, "", 0, "\nfirst\n", "etcdctl --stack shop --yes get /app/key")
 }
 
+// revertsOddKey has a key that a shell or Systems Manager would expand.
+func (u user) revertsOddKey(t *testing.T) {
+	const key = "/app/$(reboot) {{ssm:a}} 'b' \"c\"\n"
+	app := u.connect(t)
+	write := func(value string) {
+		put(t, app, key, value)
+		u.types(t, "", 0, "OK", "etcdctl --stack shop --yes put /other/key "+value)
+	}
+	write("old")
+	time.Sleep(2 * time.Second) // the archive has whole seconds
+	at := time.Now().UTC().Format(time.RFC3339)
+	time.Sleep(2 * time.Second)
+	write("new")
+	u.run(t, "", 0, "reverted 2 keys", "revert", "--stack", "shop", "--prefix", key, "--prefix", "/other/", "--at", at, "--apply")
+	if got, err := app.Get(t.Context(), key); err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "old" {
+		t.Errorf("%v, %v", got, err)
+	}
+	u.types(t, "", 78, "no keys selected", "revert shop --at "+at)
+	u.types(t, "", 0, `ended: revert[^\n]*admin/kim, through Systems Manager`, "events shop")
+}
+
 func (u user) restoresSnapshot(t *testing.T) {
 	u.types(t, "", 0, "OK", "etcdctl --stack shop --yes put /app/key saved")
 	saved := u.types(t, "", 0, "wrote revision", "snapshot save --stack shop shop.db")
@@ -183,19 +240,8 @@ func (u user) pastesRemedy(t *testing.T) {
 	_, remedy := u.awaits(t, "automatically within")
 	u.types(t, "", 1, "To do it now, run `etcd-appliance recover --stack shop`", "status shop")
 	u.types(t, "y\n", 1, "only copy", "replace shop "+members[2].Instance)
-	u.types(t, "y\n", 0, "The new cluster is serving", pasted(t, remedy))
+	u.signalAt(t, "?", os.Kill, strings.Fields(pasted(t, remedy))...) // as if the connection dropped
+	u.types(t, "y\n", 0, "resuming the same command, which was started on "+members[2].Instance+".*Keeps +all writes.*The new cluster is serving", pasted(t, remedy))
 	u.awaits(t, allHealthy)
 	u.types(t, "", 0, "\nsurvives\n", "etcdctl --stack shop --yes get /app/key")
-}
-
-func (u user) deletesShop(t *testing.T) {
-	u.types(t, "shop\n", 0, "shop is deleted", "delete shop")
-	u.types(t, "", 0, "shop +Deleted", "list")
-	u.types(t, "", 1, "^Deleted. To bring it back", "status shop")
-	u.types(t, "", 0, "any revision", "archive list shop")
-	u.types(t, "", 0, "wrote revision", "snapshot save --stack shop last.db")
-	u.types(t, "shop\n", 0, "Deleted the bucket.*deleted and purged", "delete shop --purge")
-	if _, streams := cloud.LogGroup(region, "/etcd-appliance/shop"); len(streams) > 0 {
-		t.Errorf("the log group has %d streams after the purge, want none", len(streams))
-	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/writelog"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/machine"
-	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/stack"
 )
 
 const (
@@ -31,47 +30,33 @@ const (
 // shop is a cluster of create, with a client that writes.
 type shop struct {
 	*laptop
-	log  writelog.Log
-	life *testing.T // of all steps
+	log writelog.Log
 }
 
-type shopStep struct {
-	name string
-	run  func(*shop, *testing.T)
-}
-
-// TestMistakes rolls wrong settings out to the stack that create makes, and cuts the power of its
-// hosts, while a client writes. In the cluster bank, it also checks what status shows meanwhile.
+// TestMistakes has the failures of an update and of hosts that the walk cannot cause or wait for. A
+// client writes meanwhile, and the test compares what status shows with what the rig sees.
 func TestMistakes(t *testing.T) {
 	long(t)
-	for name, steps := range map[string][]shopStep{
-		"mall": { // TestManual has the name shop, in the same cloud
-			{"update refuses them", (*shop).refusesMistakes},
-			{"update rolls back", (*shop).rollsBack},
-			{"a plain update is canceled", (*shop).cancelsPlainUpdate},
-			{"a plain update is rolled back by AWS", (*shop).failsPlainUpdate},
-		},
-		"bank": {
-			{"a good update", sampled((*shop).updatesWell, expected{titles: "Updating", isCalm: true})},
-			{"a voter that does not serve goes first", sampled((*shop).rollsBackVoter, expected{titles: "Rolling back"})},
-			{"two hosts die", sampled((*shop).losesTwoHosts, expected{titles: "Quorum lost|Cluster unreachable"})},
-		},
+	s := openShop(t, "bank")
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"a voter that does not serve goes first", s.sampled(t, s.rollsBackVoter, expected{titles: "Rolling back"})},
+		{"a release has the wrong checksum", s.refusesRelease},
+		{"a plain update is rolled back by AWS", s.failsPlainUpdate},
+		{"two hosts die", s.sampled(t, s.losesTwoHosts, expected{titles: "Quorum lost|Cluster unreachable"})},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := openShop(t, name)
-			for _, step := range steps {
-				if !t.Run(step.name, func(t *testing.T) { step.run(s, t) }) {
-					s.explain(t)
-					return
-				}
-			}
-		})
+		s.settles(t, patience)
+		if !t.Run(step.name, step.run) {
+			s.explain(t)
+			return
+		}
 	}
 }
 
 func openShop(t *testing.T, name string) *shop {
-	s := &shop{life: t, laptop: laptopOf(t, &cluster{name: name, parameters: map[string]string{"HostedZone": "etcd-" + name + ".internal"}, stopWatching: func() {}})}
+	s := &shop{laptop: laptopOf(t, &cluster{name: name, parameters: map[string]string{"HostedZone": "etcd-" + name + ".internal"}, stopWatching: func() {}})}
 	t.Cleanup(func() { s.delete(t) })
 	s.run(t, "y\n", 0, name+" is ready", "create", name, "--release", release)
 	s.run(t, "", 0, "The user app", "admit", "app", "--prefix", "/app/", "--stack", name)
@@ -89,21 +74,33 @@ func openShop(t *testing.T, name string) *shop {
 	return s
 }
 
-// unharmed checks that three healthy voters are in service in every view during a change, that the
-// cluster is whole when the change returns, and that no write is lost or has waited for long.
+// unharmed checks that the cluster stays whole during a change, and that no write is lost or has
+// waited for long.
 func (s *shop) unharmed(t *testing.T, change func()) {
+	t.Helper()
+	s.log.Lap()
+	s.staysWhole(t, change)
+	written, lost := s.log.Lap(), s.lost(t)
+	t.Logf("%d writes so far, %d lost; the longest wait was %s", written.Acked, len(lost), written.Lap)
+	if len(lost) > 0 || written.Lap > 20*time.Second {
+		t.Errorf("want no loss, and a wait of at most 20 s; lost %v", lost)
+	}
+}
+
+// staysWhole checks that three healthy voters are in service in every view during a change, and that
+// the cluster is whole when the change returns.
+func (l *laptop) staysWhole(t *testing.T, change func()) {
 	t.Helper()
 	const slowProbes = 10 * time.Second // a probe has one second, which a busy host can exceed
 	served, views, slow := map[string]time.Time{}, 0, 0
-	for _, i := range s.settles(t, patience).InService() {
+	for _, i := range l.settles(t, patience).InService() {
 		served[i.ID] = time.Now()
 	}
-	s.log.Lap()
 	ctx, stop := context.WithCancel(t.Context())
 	var sampler sync.WaitGroup
 	defer func() { stop(); sampler.Wait() }()
 	sampler.Go(func() {
-		_, _ = s.Wait(ctx, func(v *clusterview.View) error {
+		_, _ = l.Wait(ctx, func(v *clusterview.View) error {
 			healthy, responding := 0, 0
 			for _, i := range v.Instances {
 				if i.Etcd.Serves {
@@ -132,13 +129,12 @@ func (s *shop) unharmed(t *testing.T, change func()) {
 		})
 	})
 	change()
-	s.until(t, slowProbes, func(v *clusterview.View) error { return v.Healthy(3) })
+	l.until(t, slowProbes, func(v *clusterview.View) error { return v.Healthy(3) })
 	stop()
 	sampler.Wait()
-	written, lost := s.log.Lap(), s.lost(t)
-	t.Logf("%d views, of which %d lacked a response; %d writes so far, %d lost; the longest wait was %s", views, slow, written.Acked, len(lost), written.Lap)
-	if views == 0 || len(lost) > 0 || written.Lap > 20*time.Second {
-		t.Errorf("want views, no loss, and a wait of at most 20 s; lost %v", lost)
+	t.Logf("%d views, of which %d lacked a response", views, slow)
+	if views == 0 {
+		t.Error("the rig has had no view during the change")
 	}
 }
 
@@ -158,34 +154,6 @@ func servingURLs(v *clusterview.View) (urls []string) {
 	return urls
 }
 
-func (l *laptop) refusesMistakes(t *testing.T) {
-	for pattern, flag := range map[string]string{
-		"would raise the alarm NOSPACE.*such as 8G":                 "--etcd-arg=" + forgottenUnit,
-		"no flag --quota-backend-byte\n.*use --quota-backend-bytes": "--etcd-arg=" + misspeltFlag,
-		`cannot be "lots"`:                     "--etcd-arg=--quota-backend-bytes=lots",
-		`the release has etcd .*, and not 3.9`: "--etcd-version=3.9",
-	} {
-		l.run(t, "y\n", 1, pattern, "update", "--stack", l.name, flag)
-	}
-	l.run(t, "y\n", 1, "and not 3.9", "roll", "--stack", l.name, "--to", "3.9")
-	l.run(t, "", 0, "The archive has no kept data.*On i-.*No data is kept", "kept", "list", "--stack", l.name)
-}
-
-func (s *shop) updatesWell(t *testing.T) {
-	s.unharmed(t, func() {
-		s.run(t, "y\n", 0, "are all replaced.*is updated and healthy", "update", s.name, "--etcd-arg=--election-timeout=1500")
-	})
-}
-
-// rollsBack has a value that only etcd can refuse.
-func (s *shop) rollsBack(t *testing.T) {
-	s.unharmed(t, func() {
-		s.run(t, "y\n", 1, `is rolled back and healthy.*ended in UPDATE_ROLLBACK_COMPLETE\n[^\n]*cause: [^\n]*election-timeout`,
-			"update", s.name, "--etcd-arg=--election-timeout=10")
-		s.run(t, "", 0, "are all replaced", "update", s.name, "--etcd-arg=--election-timeout=2000", "--dry-run")
-	})
-}
-
 func (s *shop) rollsBackVoter(t *testing.T) {
 	s.run(t, "y\n", 78, "must match on all members", "update", s.name, "--env", closedPort)
 	s.unharmed(t, func() {
@@ -194,21 +162,10 @@ func (s *shop) rollsBackVoter(t *testing.T) {
 	})
 }
 
-// cancelsPlainUpdate cancels before any daemon gives the voter up, and AWS waits for its launch.
-func (s *shop) cancelsPlainUpdate(t *testing.T) {
-	cloud.Stacks().SetCancel(s.name, stack.CancelAfterLaunch)
-	defer cloud.Stacks().SetCancel(s.name, stack.CancelImmediately)
+func (s *shop) refusesRelease(t *testing.T) {
 	s.unharmed(t, func() {
-		s.deploy(t, closedPort)
-		s.until(t, 2*patience, func(v *clusterview.View) error {
-			leader, _ := v.Leader()
-			if m := leader.Etcd.Members; len(m) < 4 || slices.ContainsFunc(m, func(m clusterview.Member) bool { return m.Learner }) {
-				return errors.New("the new member does not vote")
-			}
-			return nil
-		})
-		s.run(t, "", 1, "in progress.*update --cancel --stack "+s.name, "update", s.name, "--instances", "5", "--dry-run")
-		s.run(t, "y\n", 0, `Terminating i-\w+ first.*is rolled back and healthy`, "update", s.name, "--cancel")
+		s.run(t, "y\n", 1, `is rolled back and healthy.*cause: i-\w+: the installation failed[^\n]*does not match the configured SHA-256`,
+			"update", s.name, "--set", "Source="+machine.ArchiveURL, "--set", "SourceSha256="+strings.Repeat("0", 64))
 	})
 }
 

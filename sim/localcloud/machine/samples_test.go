@@ -52,29 +52,30 @@ type expected struct {
 	isCalm bool   // nothing goes wrong
 }
 
-// sampled runs status throughout a step, and then compares each output with the rig's facts.
-func sampled(step func(*shop, *testing.T), want expected) func(*shop, *testing.T) {
-	return func(s *shop, t *testing.T) {
-		s.settles(t, patience)
+// sampled runs status throughout a step, and then compares each output with the rig's facts. A wrong
+// status fails the test of all steps, so that it does not end the next ones.
+func (l *laptop) sampled(life *testing.T, step func(*testing.T), want expected) func(*testing.T) {
+	return func(t *testing.T) {
+		l.settles(t, patience)
 		var samples []sample
 		var facts []fact
 		ctx, stop := context.WithCancel(t.Context())
 		var all sync.WaitGroup
-		all.Go(func() { facts = s.facts(ctx) })
-		all.Go(func() { samples = s.samples(ctx, t) })
+		all.Go(func() { facts = l.facts(ctx) })
+		all.Go(func() { samples = l.samples(ctx, t) })
 		defer func() { // also after a failed step, which the samples can explain
 			stop()
 			all.Wait()
-			compare(s.life, samples, facts, want) // a wrong status does not end the next steps
+			compare(life, samples, facts, want)
 		}()
-		step(s, t)
+		step(t)
 	}
 }
 
-func (s *shop) facts(ctx context.Context) (facts []fact) {
+func (l *laptop) facts(ctx context.Context) (facts []fact) {
 	client := cfn.NewFromConfig(cloud.AWS(region))
-	_, _ = s.Wait(ctx, func(v *clusterview.View) error {
-		out, err := client.DescribeStacks(ctx, &cfn.DescribeStacksInput{StackName: &s.name})
+	_, _ = l.Wait(ctx, func(v *clusterview.View) error {
+		out, err := client.DescribeStacks(ctx, &cfn.DescribeStacksInput{StackName: &l.name})
 		if err == nil && len(v.Instances) > 0 {
 			facts = append(facts, fact{v, string(out.Stacks[0].StackStatus)})
 		}
@@ -83,9 +84,9 @@ func (s *shop) facts(ctx context.Context) (facts []fact) {
 	return facts
 }
 
-func (s *shop) samples(ctx context.Context, t *testing.T) (samples []sample) {
+func (l *laptop) samples(ctx context.Context, t *testing.T) (samples []sample) {
 	for ; ; time.Sleep(sampleEvery) {
-		one, cmd := sample{begun: time.Now()}, s.command(ctx, "status", s.name, "--json")
+		one, cmd := sample{begun: time.Now()}, l.command(ctx, "status", l.name, "--json")
 		out, err := cmd.Output()
 		if ctx.Err() != nil {
 			return samples
