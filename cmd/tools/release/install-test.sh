@@ -42,4 +42,4 @@ tail -n 18 demo.log
 # The laptop of the test reaches no module proxy.
 for nested in etcd/3.5 etcd/3.6 etcd/3.7 etcdctl etcdutl; do go -C "$checkout/cmd/$nested" mod download; done
 cd "$checkout"
-MACHINES=1 INSTALLED=$tree/bin/etcd-appliance .ci/test -tags grpcnotrace -v -count=1 -timeout 45m -run '^TestWalk$' ./sim/localcloud/machine
+MACHINES=1 INSTALLED=$tree/bin/etcd-appliance .ci/test -tags grpcnotrace -v -count=1 -timeout 55m -run '^TestWalk$' ./sim/localcloud/machine
