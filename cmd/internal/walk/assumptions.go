@@ -232,19 +232,18 @@ func (s *seen) severalUnhealthy() string {
 	}, losses...)
 }
 
+// hookOfDeadHost reads all samples, because the hold outlasts the step that has caused it.
 func (s *seen) hookOfDeadHost() string {
-	return s.perStep("no instance was lost", func(t timeline) string {
-		held, isHeld := t.longestOfAny(func(one *sample, id string) bool {
-			return one.instances[id].isDead && one.instances[id].state == "Terminating:Wait"
-		})
-		switch {
-		case isHeld:
-			return fmt.Sprintf("the hook held an instance that EC2 had terminated for up to %s", held)
-		case len(t.departures()) > 0:
-			return "the hook was not seen to hold an instance that EC2 had terminated"
-		}
-		return ""
-	}, losses...)
+	if len(s.during(losses[0]))+len(s.during(losses[1])) == 0 {
+		return notObserved + "no instance was lost"
+	}
+	held, isHeld := timeline(s.samples).longestOfAny(func(one *sample, id string) bool {
+		return one.instances[id].isDead && one.instances[id].state == "Terminating:Wait"
+	})
+	if !isHeld {
+		return "the hook was not seen to hold an instance that EC2 had terminated"
+	}
+	return fmt.Sprintf("the hook held an instance that EC2 had terminated for up to %s", held)
 }
 
 func (s *seen) aboveMaximum() string {
@@ -325,16 +324,13 @@ func (s *seen) propagation() string {
 }
 
 func (s *seen) hooksOfDeletion() string {
-	return s.perStep("no stack was deleted with members in service", func(t timeline) string {
-		deleting := t.from(func(one *sample) bool { return one.stack == "DELETE_IN_PROGRESS" })
-		if deleting == nil || len(deleting[0].instances) == 0 {
-			return ""
-		}
-		if held, isHeld := deleting.longestOfAny(func(one *sample, id string) bool { return one.instances[id].state == "Terminating:Wait" }); isHeld {
-			return fmt.Sprintf("the hook held a member for up to %s while the stack was deleted", held)
-		}
-		return "the hook was not seen to hold a member while the stack was deleted"
-	}, "purge")
+	held, isHeld := s.during("purge").longestOfAny(func(one *sample, id string) bool {
+		return one.stack == "DELETE_IN_PROGRESS" && one.instances[id].state == "Terminating:Wait" && !one.instances[id].isDead
+	})
+	if !isHeld {
+		return notObserved + "no sample of purge shows a member in its hook, which a daemon can complete between two"
+	}
+	return fmt.Sprintf("in purge, the hook held a member for up to %s while the stack was deleted", held)
 }
 
 func (s *seen) delivery() string {

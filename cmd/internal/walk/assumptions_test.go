@@ -174,3 +174,15 @@ func TestDelivery_CountsRepeatedAndLateScripts(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestHookOfDeadHost_IncludesTheNextStep(t *testing.T) {
+	held, begun := map[string]instance{"i-1": {state: "Terminating:Wait", isDead: true}}, time.Now()
+	s := &seen{samples: []*sample{
+		{at: begun, step: "total-loss", instances: held},
+		{at: begun.Add(5 * time.Minute), step: "delete", instances: held},
+		{at: begun.Add(6 * time.Minute), step: "delete"},
+	}}
+	if got := s.hookOfDeadHost(); !strings.HasSuffix(got, "for up to 5m0s") {
+		t.Errorf("got %q", got)
+	}
+}
