@@ -81,6 +81,12 @@ func (t *turn) deadMajority() []string {
 	return nil
 }
 
+// hasOnlyHungLaunches reports whether a hung launch is left after all voters are terminated. The group
+// may terminate dead hosts without waiting for the daemons, and a restore then waits for that launch.
+func (t *turn) hasOnlyHungLaunches() bool {
+	return t.recoveryIsOff() == "" && t.State == Discovering && len(t.hungLaunches()) > 0 && t.hasLostAllVoters()
+}
+
 // releaseAt returns when the dead hosts have failed for long enough.
 func (t *turn) releaseAt(dead []string) time.Time {
 	since := t.hostsDead.began(t.Now)

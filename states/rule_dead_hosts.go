@@ -13,8 +13,9 @@ func (t *turn) releaseDeadHosts(v *verdict) {
 		atMost(&v.needs.Peers, slow)
 	}
 	dead := t.deadMajority()
-	t.hostsDead.advance(t.Now, dead != nil)
-	if dead == nil {
+	isHeld := dead != nil || t.hasOnlyHungLaunches()
+	t.hostsDead.advance(t.Now, isHeld)
+	if !isHeld {
 		return
 	}
 	atMost(&v.needs.Group, slow)
@@ -33,9 +34,10 @@ func (t *turn) releaseDeadHosts(v *verdict) {
 			return
 		}
 	}
-	if !isDue {
+	if !isDue || dead == nil {
 		return
 	}
+	atMost(&v.needs.Group, paceAfter(t.Now.Sub(t.releaseAt(dead)))) // each hook can wait for the one before
 	why := "the quorum is lost, and EC2's status checks fail for " + strings.Join(dead, ", ")
 	for i := range t.Group.Instances {
 		switch in := &t.Group.Instances[i]; {

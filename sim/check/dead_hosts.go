@@ -39,7 +39,7 @@ func (c *Command) releasesDeadHosts() bool {
 	case n != c.daemon.node:
 		return true
 	}
-	isWaiting := c.hook == world.LaunchingHook && voterOf(n, c.served()) == nil && !c.hadNoRoom()
+	isWaiting := c.hook == world.LaunchingHook && voterOf(n, c.served()) == nil && !c.hadNoRoom() && !c.daemon.wasUnwanted()
 	return isWaiting && !c.wasJustRemoved(n)
 }
 
