@@ -67,6 +67,7 @@ func TestDeadMajority_IsReleasedOnlyIfARecoveryFollows(t *testing.T) {
 		{"the survivor was cut off before", survivor, "zone published: i-b, i-c", "", ""},
 		{"an operator decides", survivor, "recovers after 0s", "", "OnQuorumLoss"},
 		{"one passes its checks", survivor, "group desired 3: i-a running, i-b unhealthy, i-c running, i-d launching", "", "i-c passes EC2's status checks"},
+		{"one is launching", survivor, "group desired 3: i-a running, i-b unhealthy, i-c launching, i-d launching", "", "the group may not check i-c until its launch"},
 		{"one is stopped", survivor, "group desired 3: i-a running, i-b unhealthy, i-c stopped unhealthy, i-d launching", "", "i-c is stopped"},
 		{"one has rebooted", survivor, "peer i-c refuses", "", "i-c runs"},
 		{"one responds on its client port", survivor, "remaining members: i-a applied 90, i-b, i-c applied 90", "", "the quorum may return"},

@@ -97,6 +97,8 @@ func (t *turn) describeAwaited() string {
 			parts = append(parts, id+" fails EC2's status checks")
 		case in.Unhealthy || !t.isSilent(id):
 			parts = append(parts, id+" runs")
+		case in.Launching:
+			parts = append(parts, "the group may not check "+id+" until its launch has timed out")
 		default:
 			parts = append(parts, id+" passes EC2's status checks")
 		}

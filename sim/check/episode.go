@@ -147,10 +147,21 @@ func (c *Checker) waitsByException() *excuse {
 		return awaitsOperator
 	case len(w.Running()) == 0 && slices.ContainsFunc(w.Cloud.Instances(), isAbandoned):
 		return launchHeld
+	case !w.Served().HasQuorum() && slices.ContainsFunc(w.Cloud.Instances(), c.isUnnoticedVoter):
+		return diedLaunching
 	case member != nil && e.struck[member] == guarantee.Passes && e.takes(guarantee.Daemon) && member.Daemon.Agent == nil:
 		return notShed
 	}
 	return nil
+}
+
+// isUnnoticedVoter reports whether an instance is a dead voter of which AWS shows no fault.
+func (c *Checker) isUnnoticedVoter(in awsfake.Instance) bool {
+	n, served := c.world.Node(in.ID), c.world.Served()
+	if n == nil || served == nil || c.promises.open.struck[n] != guarantee.Dead || in.Lifecycle != "Pending:Wait" || in.Health != "Healthy" {
+		return false
+	}
+	return slices.ContainsFunc(served.Members(), func(m states.Member) bool { return m.Key() == in.ID && !m.Learner })
 }
 
 // isLostToDamage reports whether faults have taken a majority of the voters for good, and the loss
