@@ -2,6 +2,7 @@
 import json
 import sys
 
+from moto.cloudformation import parsing
 from moto.cloudformation.parsing import ResourceMap
 from moto.cloudformation.responses import CloudFormationResponse
 from moto.core.responses import ActionResult
@@ -9,8 +10,17 @@ from moto.kms.models import KmsBackend
 from moto.route53.models import FakeZone, route53_backends
 from moto.server import main
 
+plain_clean_json = parsing.clean_json
 plain_delete = ResourceMap.delete
 plain_create_key = KmsBackend.create_key
+
+
+def clean_json(value, resources):
+    """CloudFormation omits an item of a list that is AWS::NoValue."""
+    result = plain_clean_json(value, resources)
+    if not isinstance(value, list):
+        return result
+    return [item for text, item in zip(value, result) if item is not None or "AWS::NoValue" not in json.dumps(text)]
 
 
 def delete_resources(resources):
@@ -23,7 +33,9 @@ def delete_resources(resources):
 
 
 def create_key(backend, policy, *args, **options):
-    """A stack passes its policy as a dictionary, which DescribeKey cannot read."""
+    """A stack passes its policy as a dictionary, which DescribeKey cannot read, and tags with other fields."""
+    if options.get("tags"):
+        options["tags"] = [{"TagKey": t["Key"], "TagValue": t["Value"]} if "Key" in t else t for t in options["tags"]]
     return plain_create_key(backend, json.dumps(policy) if isinstance(policy, dict) else policy, *args, **options)
 
 
@@ -34,6 +46,7 @@ def create_private_zone(_cls, _name, resource, account_id, _region, **_options):
 
 
 FakeZone.create_from_cloudformation_json = classmethod(create_private_zone)
+parsing.clean_json = clean_json
 ResourceMap.delete = delete_resources
 KmsBackend.create_key = create_key
 CloudFormationResponse.update_termination_protection = lambda request: ActionResult({})
