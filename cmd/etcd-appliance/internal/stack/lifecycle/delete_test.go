@@ -182,7 +182,7 @@ func TestCreate_ReusesTheReleaseOfADeletedCluster(t *testing.T) {
 			if text := d.out.String(); strings.Contains(text, "Building") || strings.Contains(text, "Uploading") {
 				t.Errorf("the release is in the bucket:\n%s", text)
 			}
-			d.expect(err, "Release +that of the deleted stack.*prod is ready")
+			d.expect(err, "Release +the deleted stack's.*prod is ready")
 			if now := d.stack().parameters; now["Source"] != before["Source"] || now["SourceSha256"] != before["SourceSha256"] {
 				t.Errorf("the release is %s, want %s", now["Source"], before["Source"])
 			}

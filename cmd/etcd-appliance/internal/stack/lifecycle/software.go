@@ -72,7 +72,7 @@ func (w *software) versions() (list []string) {
 
 func (w *software) String() string {
 	if w.isStored {
-		return "that of the deleted stack, for " + w.arch
+		return "the deleted stack's, for " + w.arch
 	}
 	if w.source != nil {
 		return fmt.Sprintf("%s for %s, built on this machine", w.source.Version, w.arch)
@@ -81,7 +81,7 @@ func (w *software) String() string {
 }
 
 // reuseRelease takes the release that a deleted cluster has left in the bucket, so that bringing it
-// back needs no Go. It does not take that of a failed stack, which may be the cause, nor that of
+// back needs no Go. It takes none from a failed stack, where it may be the cause, or from
 // another template, whose settings and scripts may not fit it.
 func (c *creation) reuseRelease(ctx context.Context) error {
 	p, old := c.parameters, c.before.parameters
