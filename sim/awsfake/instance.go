@@ -55,6 +55,8 @@ type Instance struct {
 	outgoing bool      // it will be replaced, and serves until then
 	inFlight bool      // a refresh that is being canceled waits for its launch
 
+	wasProtected bool // from scale-in, when the last refresh started
+
 	console string // what it has written to its serial console
 
 	forgotten bool // by EC2, while its group still waits for a hook

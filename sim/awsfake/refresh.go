@@ -21,8 +21,7 @@ type Refresh struct {
 	StartedAt       time.Time
 	EndedAt         time.Time // zero until then
 
-	isDesired bool     // TemplateVersion is from a desired configuration
-	protected []string // the instances that were protected from scale-in at the start
+	isDesired bool // TemplateVersion is from a desired configuration
 }
 
 // refreshing is the current refresh; nil if there is none.
@@ -40,9 +39,7 @@ func (c *Cloud) startRefresh(g *Group, r Refresh, skipMatching bool) {
 			i.outgoing = true
 			r.Instances++
 		}
-		if i.Protected {
-			r.protected = append(r.protected, i.ID)
-		}
+		i.wasProtected = i.Protected
 	}
 	r.Left = r.Instances
 	g.Refreshes = append([]Refresh{r}, g.Refreshes...)

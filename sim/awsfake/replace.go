@@ -85,7 +85,7 @@ func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 		slices.Reverse(order)
 	}
 	for _, i := range order {
-		isProtected := i.Protected && (r == nil || !c.opt.Answers.IgnoresLateProtection || slices.Contains(r.protected, i.ID))
+		isProtected := i.Protected && (r == nil || !c.opt.Answers.IgnoresLateProtection || i.wasProtected)
 		if !i.outgoing || isProtected && i.Health == "Healthy" || g.suspended("Terminate") || g.suspended("Launch") {
 			continue
 		}
