@@ -84,7 +84,11 @@ func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 	if r != nil && c.opt.Answers.RefreshesNewest {
 		slices.Reverse(order)
 	}
+	isWaiting := false // the replacement of an unhealthy instance does not wait for a healthy one's turn
 	for _, i := range order {
+		if isWaiting && (i.Health == "Healthy" || g.suspended("ReplaceUnhealthy")) {
+			continue
+		}
 		isProtected := i.Protected && (r == nil || !c.opt.Answers.IgnoresLateProtection || i.wasProtected)
 		if !i.outgoing || isProtected && i.Health == "Healthy" || g.suspended("Terminate") || g.suspended("Launch") {
 			continue
@@ -101,11 +105,14 @@ func (c *Cloud) replaceOutgoing(g *Group, at time.Time) {
 			ready++
 		}
 		if ready < low {
-			c.makeRoom(g, at)
-			return
+			isWaiting = true
+			continue
 		}
 		c.leaveService(i, at, "User initiated (replaced)")
 		c.scheduleGroup(g.Name, at)
+	}
+	if isWaiting {
+		c.makeRoom(g, at)
 	}
 }
 
