@@ -64,6 +64,7 @@ func (r *Refusal) then(action states.Action, instance string) *Refusal {
 const (
 	checkStatus = "check etcd-appliance status"
 	runAgain    = "run the command again"
+	watchStatus = "Next, watch until the cluster is healthy: etcd-appliance status --watch"
 )
 
 // refuseExternal refuses to replace a cluster. Members learn of that from the claim, which only daemons read.

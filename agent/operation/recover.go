@@ -236,6 +236,7 @@ func (r *recovery) verify(ctx context.Context) error {
 		return err
 	}
 	r.Host.Unstage(r.claim.Token) // the daemon of an earlier release does not use it
-	r.Person.Say("The new cluster is serving. The other instances are joining: etcd-appliance status --watch")
+	r.Person.Say("The new cluster is serving. The other instances are joining.")
+	r.Person.Say(watchStatus)
 	return nil
 }

@@ -176,12 +176,12 @@ func (r *recovery) explainSilence(list []remnant) error {
 		}
 	}
 	if len(urls) == 0 {
-		return refuse("all members of the claim are terminated",
-			"see docs/recovery.md#total-loss; if other members survive, an old claim was restored: run the command on one of them").then(states.RestoreLatest, "")
+		return refuse("all members are terminated, so there is no survivor to recover from",
+			"if a member does survive, the claim is out of date, so run the command on its instance; otherwise see docs/recovery.md#total-loss").then(states.RestoreLatest, "")
 	}
 	silent := refuse("no member responds: "+strings.Join(members, ", "),
-		"start any stopped instances; if they are running, open the etcd client port to this host, or run the command on one of them: "+
-			"after a restart without a quorum, etcd responds only on its peer port; if no member's data can be read, run etcd-appliance restore --cluster")
+		"start any stopped instances. If they are running, open the etcd client port to this host, or run the command on one of them: "+
+			"after a restart without a quorum, etcd responds only on its peer port. If no member's data can be read, run etcd-appliance restore --cluster")
 	silent.Silent = urls
 	return silent.then(states.RestoreLatest, "")
 }

@@ -30,10 +30,10 @@ func TestRecover_AnnouncesTheRevisionOfTheLog(t *testing.T) {
 
 func TestRecover_ChangesNothing(t *testing.T) {
 	for want, spoil := range map[string]func(*desk){
-		"the cluster has a leader": func(*desk) {},
-		"its claim was deleted":    func(d *desk) { d.claim = states.ClaimRecord{} },
-		"all members of the claim": func(d *desk) { d.lose(here, second, third) },
-		"have different data":      func(d *desk) { d.lose(third); d.hashes[second.Address] = 1 },
+		"the cluster has a leader":   func(*desk) {},
+		"its claim was deleted":      func(d *desk) { d.claim = states.ClaimRecord{} },
+		"all members are terminated": func(d *desk) { d.lose(here, second, third) },
+		"have different data":        func(d *desk) { d.lose(third); d.hashes[second.Address] = 1 },
 		"i-b is in cluster 2f": func(d *desk) {
 			d.lose(third)
 			d.servers[second.Address] = effects.EtcdStatus{ClusterID: 0x2f}

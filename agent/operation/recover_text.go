@@ -14,20 +14,24 @@ func (r *recovery) write(p *Plan) {
 		m := &s.members[i]
 		p.add("Member", "%s  %s", m.ID, m)
 		if m.IsRanked() && m.ID != s.On.ID && (m.Log == states.LogEnd{} || s.On.Log == states.LogEnd{}) {
-			p.Missing = append(p.Missing, "the log of "+m.ID+" cannot be compared, and may have later writes: compare term and index in curl http://127.0.0.1:2381/copies on both")
+			p.Missing = append(p.Missing, "the log of "+m.ID+" cannot be compared, and may have later writes: run curl http://127.0.0.1:2381/copies on both instances, and compare term and index")
 		}
 		if m.Responds && m.Votes {
 			responding++
 		}
 	}
-	p.add("Replaces", "cluster %016x with a new one on %s, using %s", r.old, p.On.ID, s.source(p))
+	old := "the cluster"
+	if r.old != r.claimed() { // the warning below names another one
+		old = fmt.Sprintf("cluster %016x", r.old)
+	}
+	p.add("Replaces", "%s with a new one on %s, using %s", old, p.On.ID, s.source(p))
 	p.add("Compared", "%s", s.compared)
 	if p.On.ID == r.here {
 		p.add("Keeps", "all writes up to revision %d", p.Revision)
 	}
 	p.add("Loses", "writes that only the lost members had, if there are any")
 	if p.On.ID != r.here {
-		p.add("Unchecked", "whether %s can restore the data: run the command there to check that first", p.On.ID)
+		p.add("Unchecked", "whether %s can restore the data: to check that first, run the command there", p.On.ID)
 	}
 	p.addMissing()
 	if s.HasQuorum {
@@ -47,11 +51,11 @@ func (r *recovery) write(p *Plan) {
 func (s *remains) source(p *Plan) string {
 	switch {
 	case !s.On.IsRanked() && s.archived > 0:
-		return "its data, or the archive if that has later changes"
+		return "that member's data, or the archive if that has later changes"
 	case p.Revision > s.On.Revision && s.archived >= p.Revision:
 		return fmt.Sprintf("the archive, which has later changes, up to revision %d", p.Revision)
 	}
-	return "its data and its log"
+	return "that member's data"
 }
 
 // String returns what is left of the member.

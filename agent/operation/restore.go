@@ -62,7 +62,7 @@ func Restore(ctx context.Context, p Ports, q RestoreRequest) (Outcome, error) {
 	case r.interrupts() && q.Yes:
 		return Outcome{}, unchanged(refuse("another restore is in progress on "+r.claim.Members[0].ID, "to approve or replace it, run the command without --yes"))
 	case r.repeats() && !q.Again && r.serves() && !q.MayDiffer:
-		r.Person.Say("This command has already restored the current cluster: nothing was changed. To restore once more, and lose the writes since, add --again.")
+		r.Person.Say("This command has already restored the current cluster: nothing was changed. To restore once more and lose the writes since then, add --again.")
 		return Outcome{}, nil
 	case r.repeats() && !q.Again && r.serves() && q.Yes: // only a person can tell another accident from a rerun
 		return Outcome{}, unchanged(&Refusal{Err: ErrRepeated, Hint: "it may now mean another time or other data; to restore that, add --again"})
@@ -87,6 +87,7 @@ type restoration struct {
 	members []states.ClaimMember
 	silent  []string // the addresses of external members that may still serve it
 
+	hadOldData      bool                // so this instance keeps a copy, with which the restore can be undone
 	isOldUnarchived bool                // so the source is an earlier cluster
 	minor           states.MinorVersion // of the server for the staged data
 }
@@ -102,13 +103,14 @@ func (r *restoration) observe(ctx context.Context) (err error) {
 	if err := r.readClaim(ctx); err != nil {
 		return err
 	}
-	found := r.daemon.Cluster
-	if disk := r.Host.Disk(); found == 0 && disk.Joined && disk.Name == r.daemon.Self.ID && !disk.Swapped {
+	found, disk := r.daemon.Cluster, r.Host.Disk()
+	if found == 0 && disk.Joined && disk.Name == r.daemon.Self.ID && !disk.Swapped {
 		found = disk.Cluster // its server does not start, or has no quorum
 	}
 	if r.old, r.members = r.current(found), r.claim.Members; r.old != r.claimed() {
 		r.members = r.daemon.Members
 	}
+	r.hadOldData = disk.Joined && disk.Cluster == r.old
 	r.silent, err = r.askExternal(ctx)
 	return err
 }
@@ -182,7 +184,7 @@ func (r *restoration) recheckRevision(ctx context.Context, p *Plan) error {
 	state, err := live.State(ctx)
 	isBehindClock := archiver.BumpOf(state.Revision, 0, r.Clock.Now()) > 1 // else it would pass a new plan too
 	if err == nil && p.first <= state.Revision && isBehindClock {
-		return refuse("the plan is too old", runAgain)
+		return refuse("the plan is too old, because the cluster has taken many writes since", runAgain)
 	}
 	return nil
 }
@@ -235,7 +237,11 @@ func (r *restoration) verify(ctx context.Context, p *Plan) (Outcome, error) {
 	if err := r.await(ctx, r.isFormed); err != nil {
 		return outcome, err
 	}
-	r.Person.Say("The cluster is restored. The other instances are joining: etcd-appliance status --watch")
+	r.Person.Say("The cluster is restored. The other instances are joining.")
+	r.Person.Say(watchStatus)
+	if p.Replaces != 0 && r.hadOldData {
+		r.Person.Say("To undo the restore: etcd-appliance restore --cluster --kept --cluster-id " + archive.ClusterID(p.Replaces))
+	}
 	return outcome, nil
 }
 

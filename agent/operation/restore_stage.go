@@ -181,7 +181,10 @@ func (r *restoration) build(ctx context.Context, p *Plan, store archive.Store, t
 	if err != nil {
 		return nil, err
 	}
-	s.name = fmt.Sprintf("%s UTC, of cluster %s", utc(s.plan.Time), s.plan.Folder)
+	s.name = utc(s.plan.Time) + " UTC"
+	if s.plan.Folder != archive.ClusterID(r.old) {
+		s.name += ", of cluster " + s.plan.Folder
+	}
 	return s, nil
 }
 
@@ -225,12 +228,12 @@ func (r *restoration) fetchOwn(ctx context.Context, p *Plan) (*source, error) {
 func (r *restoration) fetchKept(ctx context.Context, p *Plan) (*source, error) {
 	cluster, err := strconv.ParseUint(r.request.Target.Cluster, 16, 64)
 	if err != nil {
-		return nil, refuse("--kept requires --cluster-id", "etcd-appliance kept shows the clusters")
+		return nil, refuse("--kept requires --cluster-id", "etcd-appliance kept list shows the cluster IDs")
 	}
 	p.From = states.Restore{Cluster: cluster, Kept: true}
 	s := &source{name: "cluster " + r.request.Target.Cluster, isLocal: true}
 	if s.data, err = r.Host.Staging(p.Token).Aside(cluster); err != nil {
-		return nil, &Refusal{Err: err, Hint: "run the command on an instance that has an intact copy"}
+		return nil, &Refusal{Err: err, Hint: "choose an instance that has an intact copy with --instance; etcd-appliance kept list shows them"}
 	}
 	if s.plan = r.supersedes(ctx, p, s.data); s.plan != nil {
 		s.data.Close()
@@ -244,7 +247,7 @@ func (r *restoration) fetchKept(ctx context.Context, p *Plan) (*source, error) {
 		p.Missing = append(p.Missing, fmt.Sprintf("%s has kept the data up to revision %d: run the command there, or lose revisions %d to %[2]d", instance, revision, s.data.Revision()+1))
 	}
 	if len(silent) > 0 {
-		p.Missing = append(p.Missing, strings.Join(silent, ", ")+" may have kept later writes: compare the revisions in curl http://127.0.0.1:2381/copies there")
+		p.Missing = append(p.Missing, strings.Join(silent, ", ")+" may have kept later writes: to compare the revisions, run curl http://127.0.0.1:2381/copies there")
 	}
 	return s, nil
 }

@@ -39,6 +39,19 @@ func (d *desk) overtake() bool {
 	return true
 }
 
+func TestRestore_OffersUndoOnlyWithOldData(t *testing.T) {
+	for _, hasData := range []bool{true, false} {
+		d := newDesk(t)
+		if !hasData {
+			d.disk = states.Disk{}
+		}
+		d.expect(d.restore(d.file("one", true)), "", 1)
+		if said := d.said.String(); strings.Contains(said, "--kept --cluster-id "+archive.ClusterID(oldCluster)) != hasData {
+			t.Errorf("the instance had data: %t, and the command said:\n%s", hasData, said)
+		}
+	}
+}
+
 func TestRestore_EndsWhenTheClaimIsFormed(t *testing.T) {
 	d := newDesk(t)
 	d.expect(d.restore(d.file("one", true)), "", 1)

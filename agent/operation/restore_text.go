@@ -29,7 +29,7 @@ func (r *restoration) write(p *Plan, s *source) {
 		p.add("Loses", "everything in the current cluster that is not in this data")
 	case p.From == states.Restore{Cluster: r.old}:
 		lost = "is restored\nonly if it reaches the archive"
-		p.add("Loses", "only what is not archived when etcd stops; if that cannot be restored, all after this revision")
+		p.add("Loses", "only writes that have not reached the archive when etcd stops;\nif the last archived writes cannot be restored, everything after this revision")
 	default:
 		p.add("Loses", "every change after %s UTC", utc(s.plan.Time))
 	}
@@ -40,12 +40,12 @@ func (r *restoration) write(p *Plan, s *source) {
 		p.add(Warning, "the same command already restored the current cluster, and that restore is complete")
 	}
 	p.add("", `
-It takes up to a minute until the members stop. What clients write until then %s.
-The old data is set aside in kept/ of each data directory.`, lost)
+The members take up to a minute to stop. What clients write until then %s.
+Each instance keeps its old data, in kept/ of its data directory.`, lost)
 	p.add("", `
 %s restores the data and starts alone. The other instances join when
-you approve the data. Clients that reach %[1]s can use it before that: stop
-those that must not.`, p.On.ID)
+you approve the data. Clients that reach %[1]s can use the data before you
+approve it, so stop any that could do harm.`, p.On.ID)
 	if len(r.silent) > 0 {
 		p.add("", "")
 		p.requirePerson(`these external members do not respond: %s.

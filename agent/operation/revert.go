@@ -171,7 +171,7 @@ func (r *reverter) checkInherited(ctx context.Context, folder string, old Revert
 	if r.Apply {
 		return fmt.Errorf("%w: %w", ErrRevertForeign, foreign)
 	}
-	r.Output.Warn(fmt.Sprintf("--apply would refuse this, because it may be the archive of another cluster: %v", foreign))
+	r.Output.Warn(fmt.Sprintf("--yes would refuse this, because it may be the archive of another cluster: %v", foreign))
 	return nil
 }
 

@@ -43,7 +43,7 @@ func (r *reverter) apply(ctx context.Context, changes *revertChanges, old Revert
 		}
 		if !r.result.Applied {
 			if err := r.record(ctx); err != nil {
-				return fmt.Errorf("record the plan: %w", err)
+				return fmt.Errorf("save the plan: %w", err)
 			}
 		}
 		r.result.Applied = true

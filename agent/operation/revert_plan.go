@@ -94,7 +94,7 @@ func (r *reverter) whySkipped(d *archive.Difference) string {
 	case d.Then == nil && d.Leased():
 		return "it has a lease"
 	case d.Then == nil && r.NoDelete:
-		return "it is newer"
+		return "it was created later"
 	case d.Now != nil && r.OnlyDeleted:
 		return "it is not deleted"
 	}

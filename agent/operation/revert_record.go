@@ -107,7 +107,7 @@ func (r *reverter) record(ctx context.Context) error {
 			return err
 		}
 	}
-	r.Output.Warn("the plan cannot be recorded in " + revertKey + ", so a second run makes a new one, unless you add --keep-after")
+	r.Output.Warn("the plan cannot be saved in " + revertKey + ", so a second run makes a new one, unless you add --keep-after")
 	return nil
 }
 
@@ -129,5 +129,5 @@ func (r *reverter) finish(ctx context.Context) {
 			break
 		}
 	}
-	r.Output.Warn("the end of this revert cannot be recorded, so the same command would resume it: for another accident, add --again")
+	r.Output.Warn("this revert cannot be saved as finished, so the same command would resume it: to start a new revert, add --again")
 }

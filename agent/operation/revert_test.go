@@ -133,7 +133,7 @@ func TestRevert_RefusesIfItHasMissedAnEarlierPlan(t *testing.T) {
 func TestRevert_WorksWithoutThePermissionToRecordItsPlan(t *testing.T) {
 	w := newRevertWorld("a=old", "a=bad")
 	w.failing = map[string]error{revertKey: archive.ErrTransactionRefused}
-	if _, err := w.run(t.Context(), RevertRequest{Apply: true}); err != nil || w.keys() != "a=old" || !w.hasSaid("cannot be recorded") {
+	if _, err := w.run(t.Context(), RevertRequest{Apply: true}); err != nil || w.keys() != "a=old" || !w.hasSaid("cannot be saved") {
 		t.Errorf("%s: %v, %q", w.keys(), err, w.said)
 	}
 }
@@ -165,7 +165,7 @@ func TestRevert_StopsWhenTheClusterIsReplaced(t *testing.T) {
 func TestRevert_PreviewWarnsOfAnotherCluster(t *testing.T) {
 	w := newRevertWorld("a=old", "a=bad")
 	w.foreign = errors.New("a key differs")
-	if got, err := w.run(t.Context(), RevertRequest{}); err != nil || got.Restored != 1 || !w.hasSaid("--apply would refuse") {
+	if got, err := w.run(t.Context(), RevertRequest{}); err != nil || got.Restored != 1 || !w.hasSaid("--yes would refuse") {
 		t.Errorf("%+v, %v: %q", got, err, w.said)
 	}
 }

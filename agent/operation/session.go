@@ -99,13 +99,13 @@ func (s *session) changeClaim(ctx context.Context, change func(old *states.Claim
 			return nil
 		}
 		if s.claim.Token != seen {
-			return refuse("the bootstrap claim has changed in the meantime: nothing was done", runAgain)
+			return refuse("the claim has changed in the meantime, as after another restore: nothing was done", runAgain)
 		}
 		if !errors.Is(err, effects.ErrChanged) {
 			break
 		}
 	}
-	return &Refusal{Err: fmt.Errorf("change the bootstrap claim: %w", err), Hint: "it may have changed nevertheless: " + runAgain}
+	return &Refusal{Err: fmt.Errorf("update the claim: %w", err), Hint: "it may have changed nevertheless: " + runAgain}
 }
 
 // readClaim reads the claim. It is no error if there is none.
@@ -175,7 +175,7 @@ func (s *session) await(ctx context.Context, holds func() bool) error {
 
 func (s *session) refuseOvertaken() error {
 	if len(s.claim.Members) == 0 {
-		return refuse("the bootstrap claim was deleted, which has aborted the restore", checkStatus)
+		return refuse("the claim was deleted, which has aborted the restore", checkStatus)
 	}
 	return refuse(fmt.Sprintf("another restore, on %s, has replaced this one", s.claim.Members[0].ID), checkStatus)
 }

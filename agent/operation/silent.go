@@ -40,7 +40,7 @@ func (s *session) checkSilent(ctx context.Context, voters []states.ClaimMember) 
 	}
 	return &Refusal{
 		Err:  fmt.Errorf("%s neither respond nor are stopped: %w", strings.Join(idsOf(silent), ", "), ErrMayServe),
-		Hint: hint + "; to risk two clusters, and lose what the old one acknowledges, add --abandon-unreachable",
+		Hint: hint + "; to continue anyway, add --abandon-unreachable: two clusters may then run, and further writes to the old one are lost",
 	}
 }
 

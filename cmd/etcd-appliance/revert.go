@@ -61,7 +61,9 @@ created with one are ignored: they belong to the client that renews it.`,
 			return err
 		}
 		defer etcd.Close()
-		c.Note("%s, and the archive in %s", etcd, cluster.ArchiveURL(store))
+		if len(c.Args) > 0 || c.Flag("endpoints") != "" || r.Target.Cluster != "" { // the two may not belong together
+			c.Note("%s, and the archive in %s", etcd, cluster.ArchiveURL(store))
+		}
 		r.Target.Time, r.At, r.Apply = at.Time, at.String(), r.Apply && !c.DryRun
 		return revert.Run(ctx, c.Terminal, etcd, store, e.Dir, r)
 	})

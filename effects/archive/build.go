@@ -238,7 +238,7 @@ func (p *Plan) apply(ctx context.Context, path string, room func(int64) error, p
 		return err
 	}
 	err = readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(r Revision) error {
-		progress("apply the events", r.Revision-p.Base.Revision, p.Revision-p.Base.Revision)
+		progress("apply the changes", r.Revision-p.Base.Revision, p.Revision-p.Base.Revision)
 		return a.apply(r)
 	})
 	if err != nil {

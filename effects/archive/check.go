@@ -71,7 +71,7 @@ func remedy(err error, action string) string {
 	var known smithy.APIError
 	switch {
 	case errors.Is(err, errOverwrites):
-		return "use a server with conditional writes (If-None-Match), else two writers damage the archive"
+		return "use a server with conditional writes (If-None-Match), or two simultaneous backups damage the archive"
 	case !errors.As(err, &known):
 		return Unreachable
 	}
@@ -98,6 +98,9 @@ func Remedy(err error) string {
 	if inexact := (*InexactError)(nil); errors.As(err, &inexact) {
 		return inexact.remedy()
 	}
+	if earlier, is := errors.AsType[earlierError](err); is {
+		return earlier.remedy()
+	}
 	if known := smithy.APIError(nil); errors.As(err, &known) {
 		return remedyFor(known, "s3:ListBucket and s3:GetObject")
 	}
@@ -114,7 +117,7 @@ func remedyFor(known smithy.APIError, action string) string {
 	case "InvalidObjectState":
 		return "retrieve the object with aws s3api restore-object, and use no storage class colder than GLACIER_IR"
 	case "AccessDenied":
-		return "allow " + action + ", as etcd-appliance template iam-policy --archive prints it; a key of KMS needs rights too"
+		return "allow " + action + ", as etcd-appliance template iam-policy --archive prints it; if the bucket uses a KMS key, allow that too"
 	}
 	return "check the name of the bucket, the region and the credentials"
 }

@@ -134,6 +134,33 @@ func TestPlan_HasMomentOrRefusesIt(t *testing.T) {
 	}
 }
 
+func TestPlan_NamesEarliestTargetThatWorks(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.write(3, 0)
+		time.Sleep(1500 * time.Millisecond)
+		_, stop := b.run()
+		defer stop()
+		time.Sleep(time.Minute)
+		b.write(1, time.Minute)
+
+		_, err := NewPlan(b.Context(), b.store, Target{Time: time.Now().Add(-10 * time.Minute)})
+		_, named, _ := strings.Cut(Remedy(err), "--at ")
+		earliest, unnamed := time.Parse("'"+time.DateTime+"'", named)
+		if !errors.Is(err, ErrEarlier) || unnamed != nil {
+			b.Fatalf("got the error %v with the remedy %q", err, Remedy(err))
+		}
+		if _, err := NewPlan(b.Context(), b.store, Target{Time: earliest}); err != nil {
+			b.Errorf("the named time: %v", err)
+		}
+		if _, err := NewPlan(b.Context(), b.store, Target{Time: earliest.Add(-time.Second)}); !errors.Is(err, ErrEarlier) {
+			b.Errorf("a second before the named time: %v", err)
+		}
+		if _, err := NewPlan(b.Context(), b.store, Target{Revision: 2}); !strings.HasPrefix(Remedy(err), "use --revision 4 or later") {
+			b.Errorf("got the error %v with the remedy %q", err, Remedy(err))
+		}
+	})
+}
+
 func TestPlan_WaitsForRunningCluster(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.write(3, 0)

@@ -128,7 +128,7 @@ func AllClusters(ctx context.Context, store Store) (list, bare []uint64, err err
 func parseCluster(folder string) (uint64, error) {
 	id, err := strconv.ParseUint(clusterOf(folder), 16, 64)
 	if err != nil {
-		return 0, fmt.Errorf("the folder %s is not that of a cluster: %w", folder, err)
+		return 0, fmt.Errorf("the folder %s in the archive is not named after a cluster ID: %w", folder, err)
 	}
 	return id, nil
 }
@@ -242,7 +242,7 @@ func newPlan(ctx context.Context, store Store, target Target, complete bool) (*P
 		p.Base = s
 	}
 	if p.Base.Name == "" {
-		return nil, absent{fmt.Errorf("%w: that of %s begins at %s UTC with revision %d", ErrEarlier, folder, utc(snapshots[0].Time), snapshots[0].Revision)}
+		return nil, absent{earlierError{snapshots[0], target.Time.IsZero()}}
 	}
 	if target.Revision > 0 {
 		next = target.Revision + 1
@@ -252,7 +252,7 @@ func newPlan(ctx context.Context, store Store, target Target, complete bool) (*P
 	}
 	if target.Time.IsZero() {
 		if target.Revision == 0 && p.Revision < p.Newest && !p.Gap {
-			return nil, fmt.Errorf("%w: the events of %s lack revision %d, and continue up to %d", ErrDamaged, folder, p.Revision+1, p.Newest)
+			return nil, fmt.Errorf("%w: the changes of cluster %s lack revision %d, and continue up to %d", ErrDamaged, folder, p.Revision+1, p.Newest)
 		}
 		return p, nil
 	}
@@ -264,6 +264,26 @@ var ErrEmpty = errors.New("there is no snapshot")
 
 // ErrEarlier is returned by [NewPlan] if the target is before the first snapshot of the cluster.
 var ErrEarlier = errors.New("the archive begins later")
+
+// earlierError is [ErrEarlier] with the first point that can be restored.
+type earlierError struct {
+	oldest     Snapshot
+	byRevision bool
+}
+
+func (e earlierError) Error() string {
+	return fmt.Sprintf("the oldest backup of this cluster is from %s UTC (revision %d)", utc(e.oldest.Time), e.oldest.Revision)
+}
+
+func (earlierError) Unwrap() error { return ErrEarlier }
+
+// remedy names the earliest target. A time selects among all clusters, but a revision does not.
+func (e earlierError) remedy() string {
+	if e.byRevision {
+		return fmt.Sprintf("use --revision %d or later; for a revision before a restore, select the earlier cluster with --cluster-id, which etcd-appliance archive list shows", e.oldest.Revision)
+	}
+	return "choose a later time; the earliest is --at '" + utc(e.oldest.Time) + "'"
+}
 
 // absent marks an error that says that the archive lacks the target.
 type absent struct{ error }

@@ -40,7 +40,7 @@ const patience = 20 * time.Second
 
 // tooEarly matches the refusals of a command that runs a moment after the one before, which no person
 // does. Nothing else is repeated: a second attempt would hide a command that fails now and then.
-var tooEarly = regexp.MustCompile(`has no archive|the archive begins later|use --at '|` + notLostYet.String())
+var tooEarly = regexp.MustCompile(`has no archive|the oldest backup|use --at '|` + notLostYet.String())
 
 // boot needs the variables of openMachine. A script stands for systemd: it stops and starts the daemon of heldDaemon.
 const boot = `

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
@@ -38,10 +39,10 @@ const unenforced = "Authentication is disabled, so no prefix is enforced: any ce
 // CheckPrefix returns an error for a prefix that is meant as a pattern or a list. etcd has neither.
 func CheckPrefix(prefix string) error {
 	if before, _, isPattern := strings.Cut(prefix, "*"); isPattern {
-		return cli.WithHint(fmt.Errorf("flag --prefix: the * in %q stands for itself", prefix), "use --prefix "+cli.Quote(before))
+		return cli.WithHint(fmt.Errorf("flag --prefix: the * in %q is not a wildcard", prefix), "use --prefix "+cli.Quote(before))
 	}
 	if strings.Contains(prefix, ",/") || strings.Contains(prefix, "/,") {
-		return cli.WithHint(fmt.Errorf("flag --prefix: %q is one prefix with a comma", prefix), "repeat --prefix for each")
+		return cli.WithHint(fmt.Errorf("flag --prefix: %q is not a list: the comma would be part of the prefix", prefix), "repeat --prefix for each")
 	}
 	return nil
 }
@@ -168,7 +169,12 @@ func (a *Application) Grant() string {
 	if len(a.Prefixes) == 0 {
 		return fmt.Sprintf("The user %s keeps its permissions.", a.User)
 	}
-	return fmt.Sprintf("The user %s may %s the keys that begin with %q.", a.User, map[bool]string{true: "read", false: "read and write"}[a.ReadOnly], a.Prefixes)
+	prefixes := make([]string, len(a.Prefixes))
+	for i, prefix := range a.Prefixes {
+		prefixes[i] = strconv.Quote(prefix)
+	}
+	access := map[bool]string{true: "read", false: "read and write"}[a.ReadOnly]
+	return fmt.Sprintf("The user %s may %s the keys that begin with %s.", a.User, access, strings.Join(prefixes, " or "))
 }
 
 // ShowPlan shows what [Application.Admit] gives, for a dry run.
@@ -188,7 +194,7 @@ func (a *Application) certify(ctx context.Context, c *config.Config, out io.Writ
 	if _, err := a.Create(ctx, c, out); err != nil {
 		return err
 	}
-	remark(out, "Copy the three files to the application's machine. Nothing renews this certificate.\n"+
+	remark(out, "Next, copy the three files to the application's machine. Nothing renews this certificate.\n"+
 		"To let the application get and renew its own, run this command again with --role and the ARN of its IAM role.")
 	return nil
 }

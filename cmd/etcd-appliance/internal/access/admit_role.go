@@ -96,7 +96,7 @@ func (a *Application) admitRole(ctx context.Context, etcd *cluster.Connection, o
 	}
 	remark(out, fmt.Sprintf(`%s gets certificates for that user, each valid for %s.
 
-On each machine of the application, install etcd-appliance and run as root:
+Next, on each machine of the application, install etcd-appliance and run as root:
   etcd-appliance cert %s --from %s --authority-key %s --dir /etc/%s --install
 Add --owner USER if the application is not root, and --restart UNIT if it reads its files only at startup.
 For a pod, a task or another account, see %s#renew-automatically`,

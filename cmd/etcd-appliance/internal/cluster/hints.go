@@ -55,9 +55,7 @@ func ExplainArchive(err error) error {
 	case errors.Is(err, archive.ErrAmbiguous):
 		return cli.WithHint(err, "choose one with --cluster-id; etcd-appliance archive list shows them")
 	case errors.Is(err, archive.ErrIncomplete):
-		return cli.WithHint(err, "a full snapshot is missing: wait for the writer or the replication to deliver it")
-	case errors.Is(err, archive.ErrEarlier):
-		return cli.WithHint(err, "if the cluster was restored then, select its predecessor with --cluster-id; etcd-appliance archive list shows them")
+		return cli.WithHint(err, "a full snapshot is missing: wait until it has been uploaded or replicated")
 	case errors.Is(err, archive.ErrEmpty):
 		return cli.WithHint(err, "check the URL and --cluster-id; etcd-appliance archive list shows what is available")
 	}

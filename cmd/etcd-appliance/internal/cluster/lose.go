@@ -17,7 +17,7 @@ import (
 const evidenceAge = 20 * time.Second
 
 // ErrOutdated is the objection that a newer view may not have.
-var ErrOutdated = errors.New("the evidence is too old")
+var ErrOutdated = errors.New("the members' status is too old")
 
 // Loss is what the termination of an instance means for its cluster.
 type Loss struct {
@@ -62,7 +62,7 @@ func (v *View) MayLose(id string) Loss {
 			"check etcd-appliance status, and run the command again")
 	case n.votes && lock != nil && lock.Owner != id && n.healthy == quorum:
 		l.Objection = cli.WithHint(fmt.Errorf("%s holds the upgrade lock, and its restart would cost the quorum without %s", lock.Owner, id),
-			"wait until etcd-appliance status shows that the lock is free")
+			"wait until that member has restarted, and run the command again")
 	}
 	return l
 }
@@ -104,7 +104,7 @@ func (v *View) isVoter(id string) bool {
 func (v *View) roleOf(id string) string {
 	m := v.MemberOf(id)
 	if m == nil {
-		return "no member"
+		return "not a member"
 	}
 	return string(m.Role) + ", " + cmp.Or(map[states.Fact]string{states.Yes: "healthy", states.No: "unhealthy"}[m.Health.Is], "of unknown health")
 }

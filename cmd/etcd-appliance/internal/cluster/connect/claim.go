@@ -15,7 +15,7 @@ import (
 func Claim(c *config.Config, cluster string) (*effects.Effects, error) {
 	if c.HostedZone == "" && c.Bucket == "" {
 		return nil, cli.WithHint(
-			errors.New("neither a hosted zone nor a bucket is given: one of them has the bootstrap claim, through which the daemons learn of a restore"),
+			errors.New("neither a hosted zone nor a bucket is given: one of them holds the claim, which tells the daemons about a restore"),
 			"name it with --hosted-zone or --bucket, as for the daemons; if they have neither, see docs/backups.md#without-a-claim")
 	}
 	o := effects.Options{

@@ -21,7 +21,8 @@ type printer struct {
 	at          string // as it was typed
 	sourceTime  time.Time
 
-	hasKubernetes bool // the plan brings back one of its objects
+	hasKubernetes   bool // the plan brings back one of its objects
+	hasOtherBackups bool // the archive has more than one cluster, as after a restore
 }
 
 // garbageCollectorWarning also applies to an atomic revert: the collector remembers the UIDs of
@@ -35,7 +36,7 @@ func (p *printer) Compare(source *archive.Plan, revision int64) {
 	p.sourceTime = source.Time
 	fmt.Fprintf(p.out, "compared with revision %d of %s UTC\n", source.Revision, ui.UTC(source.Time))
 	if p.request.Apply { // a process that is killed prints no hint
-		fmt.Fprintf(p.errOut, "later writes are kept, as with %s\n", p.samePlan(revision))
+		fmt.Fprintf(p.errOut, "later writes are kept; to repeat exactly this plan, use %s\n", p.samePlan(revision))
 	}
 }
 
@@ -85,16 +86,16 @@ func (p *printer) finish(r operation.RevertResult, err error) error {
 	switch {
 	case errors.Is(err, operation.ErrRevertIncomplete):
 		return cli.WithHint(fmt.Errorf("reverted %d of %d keys (%s)", all, all+r.Failed, counts),
-			"run the command with --again --at '"+ui.UTC(p.request.Target.Time)+"', and without --apply, to see what is left; applying that also reverts what clients wrote meanwhile")
+			"run the command with --again --at '"+ui.UTC(p.request.Target.Time)+"', and without --yes, to see what is left; applying that also reverts what clients wrote meanwhile")
 	case err != nil && r.Applied:
 		return cli.WithHint(fmt.Errorf("stopped after %s (%s): %w", keys, counts, err),
-			"run the command again to resume; if it has warned that its plan is not recorded, add "+p.samePlan(r.Revision))
+			"run the command again to resume; if it has warned that its plan cannot be saved, add "+p.samePlan(r.Revision))
 	case err != nil:
 		return p.explainUnchanged(err, r.Resumed)
 	case r.Applied:
 		fmt.Fprintf(p.out, "reverted %s (%s)\n", keys, counts)
 	case all > 0:
-		fmt.Fprintf(p.out, "%s to revert to revision %d (%d to restore, %d to delete, %d skipped); nothing was changed: add --apply %s\n",
+		fmt.Fprintf(p.out, "%s to revert to revision %d (%d to restore, %d to delete, %d skipped)\nnothing was changed: to apply this plan, run the command again with --yes %s\n",
 			keys, r.Source, r.Restored, r.Deleted, r.Skipped, p.samePlan(r.Revision))
 	case r.Skipped > 0:
 		fmt.Fprintf(p.out, "nothing to revert: %d skipped\n", r.Skipped)
@@ -114,10 +115,12 @@ func (p *printer) explainUnchanged(err error, resumed bool) error {
 	switch {
 	case errors.Is(err, operation.ErrRevertForeign):
 		return cli.WithHint(err, "check --cluster-id, --endpoints and the URL; etcd-appliance snapshot save --at writes all old values to a file")
+	case errors.Is(err, archive.ErrEarlier) && p.hasOtherBackups:
+		return cli.WithHint(err, archive.Remedy(err)+"; for a time before a restore, select the earlier cluster with --cluster-id, which etcd-appliance archive list shows")
 	case errors.Is(err, archive.ErrCompacted) && resumed:
-		return cli.WithHint(err, "run the command with --again, and without --apply, and check the new plan: it also reverts what clients wrote meanwhile")
+		return cli.WithHint(err, "run the command with --again and without --yes, and check the new plan: it also reverts what clients wrote meanwhile")
 	case errors.Is(err, archive.ErrCompacted) && p.request.KeepAfter > 0:
-		return cli.WithHint(err, "run the command without --apply and --keep-after, and check the new plan: it also reverts what clients wrote meanwhile")
+		return cli.WithHint(err, "run the command without --yes and --keep-after, and check the new plan: it also reverts what clients wrote meanwhile")
 	case errors.Is(err, archive.ErrCompacted):
 		return cli.WithHint(err, "run the command again")
 	}

@@ -3,6 +3,7 @@ package revert
 
 import (
 	"context"
+	"errors"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
@@ -25,6 +26,10 @@ func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, store archive.
 	result, err := operation.Revert(ctx, operation.RevertPorts{
 		Cluster: etcd, Store: store, OldKeys: oldKeys, Parallel: clusterview.Parallel, Output: out,
 	}, r)
+	if errors.Is(err, archive.ErrEarlier) {
+		clusters, _ := archive.Clusters(ctx, store) // only the hint depends on it
+		out.hasOtherBackups = len(clusters) > 1
+	}
 	if err := out.finish(result, err); err != nil || !t.DryRun {
 		return err
 	}

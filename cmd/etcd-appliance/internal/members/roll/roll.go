@@ -257,7 +257,7 @@ func (r *roller) step(ctx context.Context) (rollout.Progress, error) {
 		r.current, p.Done = "", true
 		r.show(now, "every instance runs etcd "+r.To.String())
 	case !r.Replace:
-		r.show(now, "waiting for the next member to read the group's tag and upgrade")
+		r.show(now, "waiting for the next member to start its upgrade")
 	case r.current != "" && !r.replaced(now):
 		r.show(now, fmt.Sprintf("waiting for the replacement of %s to run etcd %s", r.current, r.To))
 	default:

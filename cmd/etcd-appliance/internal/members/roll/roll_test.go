@@ -262,7 +262,7 @@ func TestTable_ShowsInstancesAndProgress(t *testing.T) {
 	p := &Picture{Look: Look{View: c.look(t.Context()), Lock: states.UpgradeLock{Owner: "i-3", From: v36, To: v37}}, Began: time.Now(), Done: 1, Left: 40 * time.Second, Doing: "waiting"}
 	for _, want := range []string{
 		"to etcd 3.7: 1 of 3, 00:00, about 40s left", "i-1                  10.0.0.1", "leader", "i-2", "done", "upgrading etcd",
-		"DNS   correct: 10.0.0.1 10.0.0.2 10.0.0.3", "lock  i-3, from 3.6 to 3.7", "now   waiting",
+		"DNS           correct: 10.0.0.1 10.0.0.2 10.0.0.3", "upgrade lock  held by i-3, from 3.6 to 3.7", "now           waiting",
 	} {
 		if got := p.table(v37); !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)

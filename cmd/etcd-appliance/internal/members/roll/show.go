@@ -64,7 +64,7 @@ func (p *Picture) table(to states.MinorVersion) string {
 		}
 		row(i.ID, i.Address, i.Zone, i.Etcd.Version, role(&i), p.remark(&i, to))
 	}
-	fmt.Fprintf(&b, "\n  DNS   %s\n  lock  %s\n  now   %s\n", p.dns(), p.lock(), p.Doing)
+	fmt.Fprintf(&b, "\n  DNS           %s\n  upgrade lock  %s\n  now           %s\n", p.dns(), p.lock(), p.Doing)
 	return b.String()
 }
 
@@ -110,9 +110,9 @@ func (p *Picture) lock() string {
 	case p.LockErr != nil:
 		return "unknown: " + p.LockErr.Error()
 	case p.Lock.Owner != "":
-		return fmt.Sprintf("%s, from %s to %s", p.Lock.Owner, p.Lock.From, p.Lock.To)
+		return fmt.Sprintf("held by %s, from %s to %s", p.Lock.Owner, p.Lock.From, p.Lock.To)
 	}
-	return "free"
+	return "not held"
 }
 
 // clock formats a duration as 01:23.
