@@ -83,8 +83,14 @@ func flagHelp(f *pflag.Flag) string {
 	if f.Hidden || f.Name == "help" {
 		return ""
 	}
+	name, usage := DescribeFlag(f)
+	return entry(name, usage, usageColumn)
+}
+
+// DescribeFlag returns the name of a flag with its placeholder, and its text with its default.
+func DescribeFlag(f *pflag.Flag) (name, usage string) {
 	value, usage := pflag.UnquoteUsage(f)
-	name := "--" + f.Name
+	name = "--" + f.Name
 	if f.Shorthand != "" {
 		name = "-" + f.Shorthand + ", " + name
 	}
@@ -94,7 +100,7 @@ func flagHelp(f *pflag.Flag) string {
 	if !slices.Contains([]string{"", "false", "0", "[]"}, f.DefValue) && !strings.Contains(usage, "(default") {
 		usage += " (default: " + f.DefValue + ")"
 	}
-	return entry(name, usage, usageColumn)
+	return name, usage
 }
 
 // entry returns a name, and a text that starts in a column and is wrapped there.
