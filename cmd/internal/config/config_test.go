@@ -263,7 +263,7 @@ func TestConfig_ExplainsInvalidValues(t *testing.T) {
 		{"GROUP", "arn:aws:autoscaling", "contains ':', which is not allowed", "instead of the ARN"},
 		{"GROUP", strings.Repeat("a", 256), "is not the name of an auto-scaling group", "255"},
 		{"LAUNCHING_HOOK", strings.Repeat("a", 256), "is not the name of a lifecycle hook", "255"},
-		{"HOSTED_ZONE", "a..b", "is neither the name nor the ID of a hosted zone", "elephant.example.org"},
+		{"HOSTED_ZONE", "a..b", "is neither the name nor the ID of a hosted zone", "etcd.internal"},
 		{"BUCKET", "s3://claims", "is not the name of a bucket", "without s3://"},
 		{"ON_TOTAL_LOSS", "panic", "is not an allowed value", "use halt, new or restore, or unset the variable for the default, halt"},
 		{"ETCD_VERSION", "latest", "is not a version", "MAJOR.MINOR"},
@@ -359,7 +359,7 @@ func TestConfigFile_ExplainsErrors(t *testing.T) {
 		{"duplicate key", "stop-grace: 1s\ngroup: g\nstop-grace: 2s\n", "config.yaml:3: stop-grace is set twice", "delete one"},
 		{"nested value", "group:\n  name: g\n", "config.yaml:1: group: takes no nested value", "group: VALUE"},
 		{"list for a single value", "group: [a, b]\n", "config.yaml:1: group: takes one value, not 2", "specify one value"},
-		{"list instead of a mapping", "- group\n", "config.yaml:1: not a mapping", "cluster-name: releaseetcd"},
+		{"list instead of a mapping", "- group\n", "config.yaml:1: not a mapping", "cluster-name: prod"},
 		{"two documents", "group: a\n---\ngroup: b\n", "more than one YAML document", "one YAML mapping"},
 		{"not YAML", "group: a\n\tb: c\n", "config.yaml:2:1: yaml: line 2", "a plain space"},
 	} {

@@ -202,7 +202,7 @@ func parseHook(text string) (string, error) {
 // ParseLogGroup parses the name of a log group (API_CreateLogGroup).
 func ParseLogGroup(text string) (string, error) {
 	if !matches(`^[.\-_/#A-Za-z0-9]+$`, text) || len(text) > 512 {
-		return "", Refuse("is not the name of a log group", "use the name instead of the ARN, such as /etcd-appliance/releaseetcd")
+		return "", Refuse("is not the name of a log group", "use the name instead of the ARN, such as /etcd-appliance/prod")
 	}
 	return text, nil
 }
@@ -248,7 +248,7 @@ func matches(pattern, text string) bool { return regexp.MustCompile(pattern).Mat
 // case.
 func ParseClusterName(text string) (string, error) {
 	if !matches(labelPattern, text) {
-		return "", Refuse("is not a DNS label", "use up to 63 lowercase letters, digits and inner hyphens, such as releaseetcd")
+		return "", Refuse("is not a DNS label", "use up to 63 lowercase letters, digits and inner hyphens, such as prod")
 	}
 	return text, nil
 }
@@ -276,7 +276,7 @@ func ClusterNameOf(group string) (string, error) {
 
 func ParseZone(text string) (string, error) {
 	if !matches(zonePattern, text) || len(text) > 255 {
-		return "", Refuse("is neither the name nor the ID of a hosted zone", "use a value such as elephant.example.org or Z3M3LMPEXAMPLE")
+		return "", Refuse("is neither the name nor the ID of a hosted zone", "use a value such as etcd.internal or Z3M3LMPEXAMPLE")
 	}
 	return text, nil
 }

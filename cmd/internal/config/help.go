@@ -1,6 +1,8 @@
 package config
 
 import (
+	"github.com/spf13/pflag"
+
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -8,7 +10,7 @@ import (
 const (
 	runPage = `Usage: etcd-appliance run [flags]
 
-Run etcd on this EC2 instance as a member of its auto-scaling group's cluster.
+Run etcd on this EC2 instance as a member of its Auto Scaling group's cluster.
 
 `
 
@@ -17,8 +19,8 @@ Every flag has an environment variable, such as ETCD_APPLIANCE_STOP_GRACE. Empty
 variables are ignored. ETCD_APPLIANCE_ETCD_ARG is a space-separated list.
 
 A file for --config:
-  cluster-name: releaseetcd
-  hosted-zone: elephant.example.org
+  cluster-name: prod
+  hosted-zone: etcd.internal
   etcd-version: 3.7
   etcd-arg: [--quota-backend-bytes=8589934592, --max-txn-ops=256]
 `
@@ -28,9 +30,15 @@ Precedence, from highest to lowest: flag, ETCD_APPLIANCE_<FLAG>, HOSTED_ZONE,
 ETCDVERSION, ETCDVERSION_PREV or ACTIVE_REGIONS, file, default.
 
 Example:
-  $ etcd-appliance run --hosted-zone elephant.example.org --etcd-version 3.7
+  $ etcd-appliance run --hosted-zone etcd.internal --etcd-version 3.7
 `
 )
+
+// addDetails keeps the default next to the short text.
+func addDetails(f *pflag.Flag) {
+	_, usage := cli.DescribeFlag(f)
+	f.Usage = withDetails(usage, f)
+}
 
 // Help returns the page of run --help, or of run --help-all if all is set.
 func Help(all bool) string {
@@ -39,6 +47,9 @@ func Help(all bool) string {
 		if all || !s.rare {
 			fs := newFlagSet()
 			s.define(fs, &Config{})
+			if all {
+				fs.VisitAll(addDetails)
+			}
 			page += s.title + "\n" + cli.FlagHelp(fs)
 		}
 	}

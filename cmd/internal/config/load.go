@@ -212,7 +212,7 @@ var strangeInYAML = regexp.MustCompile(`(?m)^ *\t|[\x{a0}\x{2000}-\x{200b}\x{202
 
 // readYAML returns the mapping of a file with one document. An empty file is an empty mapping.
 func readYAML(path string) (*yaml.Node, error) {
-	const hint = "a configuration file is one YAML mapping, such as cluster-name: releaseetcd"
+	const hint = "a configuration file is one YAML mapping, such as cluster-name: prod"
 	text, err := readSettings(path)
 	if errors.Is(err, datadir.ErrTooLarge) {
 		return nil, cli.WithHint(err, hint)

@@ -271,7 +271,7 @@ const keyPattern = `^(alias/[A-Za-z0-9/_-]{1,250}|arn:[a-z-]+:kms:[a-z0-9-]+:[0-
 // ParseKey parses the name of a key in KMS.
 func ParseKey(text string) (string, error) {
 	if !matches(keyPattern, text) {
-		return "", Refuse("is not a key in KMS", "use its alias, ARN or ID, such as alias/etcd-releaseetcd")
+		return "", Refuse("is not a key in KMS", "use its alias, ARN or ID, such as alias/etcd-prod")
 	}
 	return text, nil
 }
