@@ -8,11 +8,13 @@ import (
 // Line is one statement of a plan. The label, such as Keeps or Loses, is for programs, and the text
 // for people. A line without a label is a remark.
 type Line struct {
+	// What the line is about, such as `Loses`, `Unchecked` or `Warning`. A remark has no label.
 	Label string `json:"label,omitempty"`
-	Text  string `json:"text"`
-	// Continues says that the line adds to the one above, whose label it has.
+	// The statement, as text for people.
+	Text string `json:"text"`
+	// True if the line continues the one above, whose label it has.
 	Continues bool `json:"continues,omitempty"`
-	// NeedsPerson marks a warning that cannot be confirmed in advance.
+	// True for a warning that --yes does not confirm.
 	NeedsPerson bool `json:"needs_confirmation,omitempty"`
 }
 

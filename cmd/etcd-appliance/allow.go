@@ -85,7 +85,9 @@ func roleToAllow(args []string, user string, remove bool) (issuer.Role, error) {
 
 // allowedRole is an element of allow --json.
 type allowedRole struct {
+	// The etcd user whose certificates the role may request.
 	User string `json:"user"`
+	// The IAM role.
 	Role string `json:"role"`
 }
 

@@ -60,19 +60,29 @@ func newArchiveListCommand() *cobra.Command {
 
 // archivedCluster is an element of archive list --json.
 type archivedCluster struct {
-	Folder string          `json:"folder"`
-	ID     string          `json:"clusterID"` // for --cluster-id
+	// Where the backup of this cluster ID is, within the archive.
+	Folder string `json:"folder"`
+	// The value for --cluster-id.
+	ID string `json:"clusterID"`
+	// The periods in which every revision can be restored, oldest first. A full snapshot outside
+	// these periods is listed as a range of one revision.
 	Ranges []archivedRange `json:"ranges"`
-	Damage []string        `json:"damage,omitempty"`
+	// What is wrong with the backup.
+	Damage []string `json:"damage,omitempty"`
 }
 
 // archivedRange is a range in which every revision can be restored, or a snapshot outside these ranges.
 type archivedRange struct {
-	From      time.Time `json:"from"`
-	To        time.Time `json:"to"`
-	First     int64     `json:"firstRevision"`
-	Last      int64     `json:"lastRevision"`
-	Snapshots int       `json:"snapshots"`
+	// The first recovery point.
+	From time.Time `json:"from"`
+	// The last recovery point.
+	To time.Time `json:"to"`
+	// The first revision that can be restored.
+	First int64 `json:"firstRevision"`
+	// The last revision that can be restored.
+	Last int64 `json:"lastRevision"`
+	// The number of full snapshots in the range.
+	Snapshots int `json:"snapshots"`
 
 	isSnapshot bool
 }

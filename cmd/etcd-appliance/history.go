@@ -136,11 +136,16 @@ func splitLocation(args []string) (keys, location []string) {
 
 // archivedChange is a line of history --json. Keys and values are in base64, as etcdctl prints them.
 type archivedChange struct {
-	Time     time.Time `json:"time"`
-	Revision int64     `json:"revision"`
-	Key      []byte    `json:"key"`
-	Value    []byte    `json:"value,omitempty"`
-	Deleted  bool      `json:"deleted,omitempty"`
+	// When the archive received the change.
+	Time time.Time `json:"time"`
+	// The revision of the change.
+	Revision int64 `json:"revision"`
+	// The key.
+	Key []byte `json:"key"`
+	// The new value. Omitted if it is empty.
+	Value []byte `json:"value,omitempty"`
+	// True if the key was deleted.
+	Deleted bool `json:"deleted,omitempty"`
 }
 
 func printChange(c *command.Call, at time.Time, revision int64, e *mvccpb.Event) {

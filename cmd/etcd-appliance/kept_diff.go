@@ -89,7 +89,7 @@ func (d *keptDiff) run(ctx context.Context, name string) error {
 	case err != nil:
 		return err
 	case d.json:
-		return json.NewEncoder(d.out).Encode(map[string]archive.Finding{"finding": finding})
+		return json.NewEncoder(d.out).Encode(keptSummary{finding})
 	}
 	d.printRest(d.found)
 	if d.differing > 0 {
@@ -151,24 +151,46 @@ func (d *keptDiff) compareFolder(ctx context.Context, c *kept.Comparison, folder
 
 // keptChange is a line of kept diff --json.
 type keptChange struct {
-	Key        []byte `json:"key"`
-	Value      []byte `json:"value,omitempty"`
-	Deleted    bool   `json:"deleted,omitempty"`
-	Lease      int64  `json:"lease,omitempty"`
-	Revision   int64  `json:"revision,omitempty"`
-	Unsure     bool   `json:"unsure,omitempty"`
-	OnlyLogged bool   `json:"only_logged,omitempty"`
+	// The key.
+	Key []byte `json:"key"`
+	// Its value in the kept data. Omitted if it is empty.
+	Value []byte `json:"value,omitempty"`
+	// True if the write deleted the key.
+	Deleted bool `json:"deleted,omitempty"`
+	// The ID of the key's lease, in decimal.
+	Lease int64 `json:"lease,omitempty"`
+	// The revision of the write.
+	Revision int64 `json:"revision,omitempty"`
+	// True if the cluster may have had this write: it has compacted that revision, and has changed
+	// the key since.
+	Unsure bool `json:"unsure,omitempty"`
+	// True if the write is only in the write-ahead log, so etcd may have refused it or never
+	// acknowledged it.
+	OnlyLogged bool `json:"only_logged,omitempty"`
 }
 
 // keptDifference is the line of a key that no known write has changed. Its fields are nested, so
 // that a script which repeats every "key" does not write damage into the cluster.
 type keptDifference struct {
-	Differs struct {
-		Key    []byte        `json:"key"`
-		Value  []byte        `json:"value,omitempty"`
-		Absent bool          `json:"absent,omitempty"`
-		Cause  archive.Cause `json:"cause"`
-	} `json:"differs"`
+	// A key that differs from the cluster's. Do not write it back.
+	Differs differingKey `json:"differs"`
+}
+
+type differingKey struct {
+	// The key.
+	Key []byte `json:"key"`
+	// Its value in the kept data. Omitted if it is empty.
+	Value []byte `json:"value,omitempty"`
+	// True if the kept data lacks the key.
+	Absent bool `json:"absent,omitempty"`
+	// `damage`, or `unknown` if a compaction has erased the origin of the difference.
+	Cause archive.Cause `json:"cause"`
+}
+
+// keptSummary is the last line of kept diff --json.
+type keptSummary struct {
+	// The result of the comparison.
+	Finding archive.Finding `json:"finding"`
 }
 
 func (d *keptDiff) isShown(n int) bool { return d.limit < 0 || n <= d.limit }

@@ -18,10 +18,14 @@ import (
 
 // listedData is an element of kept list --json.
 type listedData struct {
-	Name     string `json:"name"`
-	Where    string `json:"where"`
-	State    string `json:"state"`
-	Instance string `json:"instance,omitempty"` // whose listing has it, on another machine
+	// The name, for `kept diff` and `kept delete`.
+	Name string `json:"name"`
+	// Where the data is: `instance`, `archive` or `instance, archive`.
+	Where string `json:"where"`
+	// What is known about its contents, as text for people.
+	State string `json:"state"`
+	// The instance that has it, if the command ran on another machine.
+	Instance string `json:"instance,omitempty"`
 }
 
 func newKeptListCommand(k *keptData) *cobra.Command {

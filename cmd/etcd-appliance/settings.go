@@ -20,9 +20,12 @@ import (
 
 // settings is what settings --json prints.
 type settings struct {
-	Parameters []lifecycle.Setting `json:"parameters"` // none without a stack
-	Outputs    map[string]string   `json:"outputs"`
-	Variables  map[string]string   `json:"variables"` // of the daemons; none without a group
+	// The stack's parameters. It is null without a stack.
+	Parameters []lifecycle.Setting `json:"parameters"`
+	// The stack's outputs, by name.
+	Outputs map[string]string `json:"outputs"`
+	// The daemons' environment variables, by name. It is null without a group.
+	Variables map[string]string `json:"variables"`
 }
 
 func newSettingsCommand() *cobra.Command {

@@ -58,12 +58,14 @@ type Missing struct {
 
 // Finding is the result of a comparison of a data directory with the cluster.
 type Finding struct {
-	Missing int    `json:"missing"`           // changes that the cluster certainly lacks
-	Unknown string `json:"unknown,omitempty"` // why there may be more
-	// Alone is set if the data lists a single member, as it does after --force-new-cluster. Then the
-	// cluster may not continue its history.
+	// The number of writes that the cluster certainly lacks.
+	Missing int `json:"missing"`
+	// Why there may be more.
+	Unknown string `json:"unknown,omitempty"`
+	// True if the data lists a single member, as it does after --force-new-cluster. The cluster may
+	// then not continue its history.
 	Alone bool `json:"alone,omitempty"`
-	// Differing counts the keys that differ for another [Cause] than a write.
+	// The number of keys that differ for another reason than a write.
 	Differing int `json:"differing,omitempty"`
 }
 

@@ -197,8 +197,11 @@ var useNames = map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "servers"
 
 // Expiry is the end of the validity of one certificate.
 type Expiry struct {
-	File     string    `json:"file"`
-	Subject  string    `json:"subject"`
+	// The file that contains the certificate.
+	File string `json:"file"`
+	// The certificate's subject.
+	Subject string `json:"subject"`
+	// When it expires.
 	NotAfter time.Time `json:"notAfter"`
 }
 

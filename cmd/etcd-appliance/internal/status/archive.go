@@ -11,9 +11,13 @@ import (
 
 // Archive is the state of the archive in S3, as the leader's daemon knows it.
 type Archive struct {
-	Revision int64      `json:"revision"`           // the newest that can be restored
-	Complete *time.Time `json:"complete,omitempty"` // everything that was written before can be restored; nil until this is known
-	Error    string     `json:"error,omitempty"`    // why the archive falls behind
+	// The newest revision that can be restored.
+	Revision int64 `json:"revision"`
+	// The latest recovery point: everything that was written before this time can be restored.
+	// Omitted until it is known.
+	Complete *time.Time `json:"complete,omitempty"`
+	// Why the archive is falling behind.
+	Error string `json:"error,omitempty"`
 }
 
 func (s *Snapshot) archive() *Archive {
@@ -40,11 +44,16 @@ func (v *Survey) archive() *Archive {
 
 // Verification is the last time that an instance has rebuilt the cluster from S3, and compared it with the running one.
 type Verification struct {
-	Time     time.Time `json:"time"`
-	Revision int64     `json:"revision"`         // that was rebuilt
-	Received time.Time `json:"received"`         // when the archive received that revision
-	Oldest   time.Time `json:"oldest"`           // every moment since then can be restored
-	Damage   string    `json:"damage,omitempty"` // how the archive differed from the cluster
+	// When the verification ran.
+	Time time.Time `json:"time"`
+	// The revision that it rebuilt from the archive.
+	Revision int64 `json:"revision"`
+	// When that revision was archived.
+	Received time.Time `json:"received"`
+	// The oldest recovery point. Any time since then can be restored.
+	Oldest time.Time `json:"oldest"`
+	// How the archive differed from the cluster, if it did.
+	Damage string `json:"damage,omitempty"`
 }
 
 func (s *Snapshot) verification() *Verification {

@@ -24,7 +24,8 @@ func (c *Certificate) Soon() time.Duration {
 
 // Certificate is a certificate that an instance presents or trusts.
 type Certificate struct {
-	Setting string `json:"setting"` // flag that names its file
+	// The setting that provides the certificate, such as `cert-file` or `authority-key`.
+	Setting string `json:"setting"`
 	tlsfiles.Expiry
 }
 

@@ -12,12 +12,19 @@ import (
 
 // Change is work in progress on a cluster.
 type Change struct {
-	Kind     Kind       `json:"kind"`
-	Progress string     `json:"progress"`
-	Percent  *int       `json:"percent,omitempty"` // of an instance refresh
-	Since    *time.Time `json:"since,omitempty"`   // only if AWS shows it
-	Joining  []string   `json:"joining,omitempty"` // instances
-	Leaving  []string   `json:"leaving,omitempty"`
+	// `update` (of the stack), `rollback`, `refresh` (an instance refresh), `replacement`,
+	// `launch`, `termination`, `upgrade` or `restore`.
+	Kind Kind `json:"kind"`
+	// The current step, as text for people.
+	Progress string `json:"progress"`
+	// How much of an instance refresh is complete.
+	Percent *int `json:"percent,omitempty"`
+	// When the change started, if AWS shows that.
+	Since *time.Time `json:"since,omitempty"`
+	// The instances that are joining the cluster.
+	Joining []string `json:"joining,omitempty"`
+	// The instances that are leaving it.
+	Leaving []string `json:"leaving,omitempty"`
 }
 
 // Kind is a kind of change.

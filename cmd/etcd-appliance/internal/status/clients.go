@@ -9,12 +9,18 @@ import (
 
 // Clients is what clients get from the cluster, as far as one instance can know.
 type Clients struct {
-	Served     Fact       `json:"served"`               // whether any member serves them
-	Unserved   *time.Time `json:"unserved,omitempty"`   // since when none was found, in a cluster that has formed
-	Leaderless *time.Time `json:"leaderless,omitempty"` // since when this voter has no leader
-	Shed       bool       `json:"shed"`                 // their connections to this member are reset
-	Restorer   string     `json:"restorer,omitempty"`   // the instance that restores the cluster
-	Review     bool       `json:"review,omitempty"`     // an operator must approve the restored data
+	// Whether any member serves clients: `yes`, `no` or `unknown`.
+	Served Fact `json:"served"`
+	// Since when no member has served clients, in a cluster that has formed.
+	Unserved *time.Time `json:"unserved,omitempty"`
+	// Since when this voter has had no leader.
+	Leaderless *time.Time `json:"leaderless,omitempty"`
+	// Whether this member disconnects its clients, so that they switch to another member.
+	Shed bool `json:"shed"`
+	// The instance that is restoring the cluster.
+	Restorer string `json:"restorer,omitempty"`
+	// True while restored data waits for an operator's approval.
+	Review bool `json:"review,omitempty"`
 }
 
 func (s *Snapshot) clients() *Clients {

@@ -20,35 +20,41 @@ const (
 	copiesIdle = 4
 )
 
-// copyList is the response of /copies.
-type copyList struct {
+// CopyList is the response of /copies.
+type CopyList struct {
+	// The data directories on this instance.
 	Copies []dataCopy `json:"copies"`
 }
 
 // dataCopy is a [states.DataCopy].
 type dataCopy struct {
-	Name     string `json:"name"`
-	Cluster  string `json:"cluster"` // in hexadecimal
-	Term     uint64 `json:"term"`
-	Index    uint64 `json:"index"`
-	Revision int64  `json:"revision,omitempty"`
+	// The name of a directory in `kept/` or `set-aside/`, or empty for the one in use.
+	Name string `json:"name"`
+	// The ID of the cluster that the data belongs to.
+	Cluster string `json:"cluster"`
+	// The Raft term at the end of its write-ahead log, or 0 if the log cannot be read.
+	Term uint64 `json:"term"`
+	// The Raft index at the end of its write-ahead log, or 0 if the log cannot be read.
+	Index uint64 `json:"index"`
+	// The revision of its database. Only the kept data of a replaced cluster has it.
+	Revision int64 `json:"revision,omitempty"`
 }
 
 // copiesCache holds the last response of /copies.
 type copiesCache struct {
 	mu    sync.Mutex
 	until time.Time
-	last  copyList
+	last  CopyList
 }
 
-func (c *copiesCache) latest(b *Board) copyList {
+func (c *copiesCache) latest(b *Board) CopyList {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	began := b.Now()
 	if began.Before(c.until) {
 		return c.last
 	}
-	c.last = copyList{Copies: []dataCopy{}}
+	c.last = CopyList{Copies: []dataCopy{}}
 	for _, d := range b.Copies() {
 		c.last.Copies = append(c.last.Copies, dataCopy{d.Name, strconv.FormatUint(d.Cluster, 16), d.End.Term, d.End.Index, d.Revision})
 	}
@@ -64,7 +70,7 @@ func AskCopies(ctx context.Context, client *http.Client, address string) ([]stat
 	if err != nil {
 		return nil, err
 	}
-	var list copyList
+	var list CopyList
 	if json.Unmarshal(body, &list) != nil || list.Copies == nil {
 		return nil, errors.New("the response is not a list of data directories")
 	}

@@ -8,14 +8,24 @@ import (
 
 // Migration is the state of an instance that has the setting --join, or whose cluster migrates.
 type Migration struct {
-	Join        []string `json:"join"`
-	Quota       int64    `json:"quota"`       // of its database, in bytes
-	Unreachable []string `json:"unreachable"` // ports of these hosts, before it joined; null until they were probed
+	// The hosts in --join.
+	Join []string `json:"join"`
+	// The database quota of this instance's member.
+	Quota int64 `json:"quota"`
+	// The ports of those hosts that this instance could not reach before it joined. It is null
+	// until they have been probed.
+	Unreachable []string `json:"unreachable"`
 
-	Phase      states.MigrationPhase `json:"phase,omitempty"`      // as the cluster has recorded it
-	OwnCluster bool                  `json:"ownCluster,omitempty"` // the claim lists only instances, so --join is not used
-	Spare      bool                  `json:"spare,omitempty"`      // this instance joins when an operator commits
-	Behaviour  Behaviour             `json:"behaviour"`            // null for the daemon of an earlier release
+	// `joined` (the old members alone are still a quorum), `committed` (every instance may vote) or
+	// `finished` (the old members were removed).
+	Phase states.MigrationPhase `json:"phase,omitempty"`
+	// True if the group already has its own cluster, so --join is ignored.
+	OwnCluster bool `json:"ownCluster,omitempty"`
+	// True if this instance waits to join until the migration is committed.
+	Spare bool `json:"spare,omitempty"`
+	// The etcd settings that a migration compares with those of the old members, by flag name. It
+	// is null for a daemon of an earlier release.
+	Behaviour Behaviour `json:"behaviour"`
 }
 
 // Probed stores which ports of the existing cluster this instance cannot reach.

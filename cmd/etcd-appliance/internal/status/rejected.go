@@ -10,9 +10,12 @@ import (
 
 // Rejected is a client whose TLS handshake with the local server has failed.
 type Rejected struct {
-	At   time.Time `json:"at"`
-	From string    `json:"from"` // its address
-	Why  string    `json:"why"`
+	// When the handshake failed.
+	At time.Time `json:"at"`
+	// The client's address.
+	From string `json:"from"`
+	// The error.
+	Why string `json:"why"`
 }
 
 func (s *Snapshot) rejected() *Rejected {

@@ -15,10 +15,14 @@ import (
 
 // Remedy is what to do about a report.
 type Remedy struct {
-	Report   states.Code   `json:"report"`
-	Action   states.Action `json:"action"`
-	Instance string        `json:"instance,omitempty"` // that it concerns
-	Text     string        `json:"text"`
+	// The code of the report.
+	Report states.Code `json:"report"`
+	// The name of the remedy, such as `wait` or `recover`. docs/reports.md lists them.
+	Action states.Action `json:"action"`
+	// The instance that it concerns.
+	Instance string `json:"instance,omitempty"`
+	// What to do, as text for people.
+	Text string `json:"text"`
 }
 
 // splitRemedies separates reports from their remedies. In JSON a report is only a text, so a local

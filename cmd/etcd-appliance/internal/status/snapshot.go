@@ -34,15 +34,23 @@ type Snapshot struct {
 
 // LoggedDecision is a decision that differs from the one before.
 type LoggedDecision struct {
-	At       time.Time       `json:"at"`
-	From     states.State    `json:"from"`
-	To       states.State    `json:"to"`
-	Events   []string        `json:"events,omitempty"`   // the edges that were taken
-	Because  []string        `json:"because,omitempty"`  // the reason for each edge
-	Why      string          `json:"why"`                // the reason for the state To
-	Commands []string        `json:"commands,omitempty"` // the commands to run
-	Reports  []states.Report `json:"reports,omitempty"`  // conditions for the operator
-	Edges    []states.Edge   `json:"-"`
+	// When the daemon made the decision.
+	At time.Time `json:"at"`
+	// The daemon's state before it.
+	From states.State `json:"from"`
+	// The daemon's state after it.
+	To states.State `json:"to"`
+	// The state transitions in between.
+	Events []string `json:"events,omitempty"`
+	// The reason for each transition.
+	Because []string `json:"because,omitempty"`
+	// The reason for the new state.
+	Why string `json:"why"`
+	// The actions that the daemon decided to run.
+	Commands []string `json:"commands,omitempty"`
+	// The reports at that time, each as `code: text`.
+	Reports []states.Report `json:"reports,omitempty"`
+	Edges   []states.Edge   `json:"-"`
 }
 
 // Board holds the latest snapshot: the control loop writes it, and all others read it.

@@ -11,17 +11,23 @@ import (
 
 // Disk is the file system that holds the data, in bytes.
 type Disk struct {
+	// Its free space.
 	Free uint64 `json:"free"`
+	// Its size.
 	Size uint64 `json:"size"`
 }
 
 // Database is the database of the own member, in bytes. etcd refuses writes when the size reaches the quota, even if most of it is not in use.
 type Database struct {
-	Size  int64 `json:"size"`
-	InUse int64 `json:"inUse,omitempty"` // since etcd 3.4; defragmentation frees the rest
-	Quota int64 `json:"quota,omitempty"` // 0: there is no limit
-	// When it was last compacted and defragmented; nil if the daemon does not know.
-	Compacted    *time.Time `json:"compacted,omitempty"`
+	// The size of the database file.
+	Size int64 `json:"size"`
+	// The part that holds data, with etcd 3.4 or later. Defragmentation frees the rest.
+	InUse int64 `json:"inUse,omitempty"`
+	// The file size at which etcd refuses writes. Omitted if there is no limit.
+	Quota int64 `json:"quota,omitempty"`
+	// When it was last compacted, if the daemon knows.
+	Compacted *time.Time `json:"compacted,omitempty"`
+	// When it was last defragmented, if the daemon knows.
 	Defragmented *time.Time `json:"defragmented,omitempty"`
 }
 

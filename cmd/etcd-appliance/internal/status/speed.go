@@ -11,11 +11,16 @@ import (
 // Speed is how fast a member works, by its own metrics: mean times over up to five minutes. A value is
 // missing if too little has happened.
 type Speed struct {
-	Over      float64 `json:"overSeconds"`                // the time over which it was measured
-	Write     float64 `json:"writeSeconds,omitempty"`     // of a write of its log to the disk
-	Commit    float64 `json:"commitSeconds,omitempty"`    // of a write of its database to the disk
-	RoundTrip float64 `json:"roundTripSeconds,omitempty"` // to the leader and back
-	Slow      float64 `json:"slowChanges"`                // part of the changes that took more than 0.1 s
+	// The period that the averages cover.
+	Over float64 `json:"overSeconds"`
+	// The time to sync the write-ahead log to disk.
+	Write float64 `json:"writeSeconds,omitempty"`
+	// The time to commit the database to disk.
+	Commit float64 `json:"commitSeconds,omitempty"`
+	// The round-trip time to the leader.
+	RoundTrip float64 `json:"roundTripSeconds,omitempty"`
+	// The share of changes that took more than 0.1 s to apply, from 0 to 1.
+	Slow float64 `json:"slowChanges"`
 }
 
 func speedOf(s states.Speed) *Speed {

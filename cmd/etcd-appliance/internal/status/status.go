@@ -14,74 +14,129 @@ const API = 1
 // Status is the response of GET /status. Unknown values are left out, unless there is a [Word] for
 // them. IDs of clusters and members are hexadecimal, as etcdctl prints them.
 type Status struct {
-	API      int          `json:"api"`
-	Daemon   string       `json:"daemon"`   // version of the daemon
-	At       time.Time    `json:"at"`       // when this was known: the end of the last turn
-	Started  time.Time    `json:"started"`  // when the daemon started its first turn
-	Cluster  string       `json:"cluster"`  // name, the first label of its DNS names
-	Instance string       `json:"instance"` // ID of this instance
-	Address  string       `json:"address"`
-	PeerURL  string       `json:"peerURL,omitempty"` // with which the daemon would start a new cluster
-	Zone     string       `json:"zone,omitempty"`    // availability zone
-	State    states.State `json:"state"`
-	Since    time.Time    `json:"since"` // when the daemon entered the state
-	Why      string       `json:"why"`   // the reason for it
+	// The version of this format, currently 1. It increases only if a field is removed or changes
+	// its meaning.
+	API int `json:"api"`
+	// The daemon's version.
+	Daemon string `json:"daemon"`
+	// When the daemon made these observations.
+	At time.Time `json:"at"`
+	// When the daemon started.
+	Started time.Time `json:"started"`
+	// The cluster's name, which is the first label of its DNS names.
+	Cluster string `json:"cluster"`
+	// The ID of this instance.
+	Instance string `json:"instance"`
+	// The IP address of this instance.
+	Address string `json:"address"`
+	// The peer URL with which this instance would start a new cluster.
+	PeerURL string `json:"peerURL,omitempty"`
+	// The availability zone of this instance.
+	Zone string `json:"zone,omitempty"`
+	// The state of the daemon. See docs/dev/states.md.
+	State states.State `json:"state"`
+	// When the daemon entered that state.
+	Since time.Time `json:"since"`
+	// The reason for that state.
+	Why string `json:"why"`
 
-	Ready    bool            `json:"ready"`              // like GET /readyz
-	NotReady string          `json:"notReady,omitempty"` // the reason if it is not ready
-	Reports  []states.Report `json:"reports"`            // conditions for the operator
-	Remedies []Remedy        `json:"remedies,omitempty"` // what to do about them
-	Busy     []string        `json:"busy"`               // commands that are running
+	// Whether `/readyz` returns 200: the member is a healthy voter, and has served a linearizable
+	// read in the last 20 s.
+	Ready bool `json:"ready"`
+	// Why the member is not ready.
+	NotReady string `json:"notReady,omitempty"`
+	// The conditions that an operator should know about, each as `code: text`. See docs/reports.md.
+	Reports []states.Report `json:"reports"`
+	// What to do about the reports.
+	Remedies []Remedy `json:"remedies,omitempty"`
+	// The actions that the daemon is running.
+	Busy []string `json:"busy"`
 
-	Terminating bool       `json:"terminating,omitempty"` // AWS is terminating this instance
-	RecoversAt  *time.Time `json:"recoversAt,omitempty"`  // when this daemon replaces a cluster without a quorum
+	// True once AWS is terminating this instance.
+	Terminating bool `json:"terminating,omitempty"`
+	// When this daemon will automatically recover the cluster, which has lost its quorum.
+	RecoversAt *time.Time `json:"recoversAt,omitempty"`
 
-	Clients      *Clients      `json:"clients"`
-	Member       Own           `json:"member"`
-	Disk         *Disk         `json:"disk,omitempty"`
-	Database     *Database     `json:"database,omitempty"`
-	Archived     bool          `json:"archived"`               // whether the cluster is archived (--archive)
-	Archive      *Archive      `json:"archive,omitempty"`      // only on the leader, and only if the cluster is archived
-	Verification *Verification `json:"verification,omitempty"` // of the archive, by any instance
-	Restored     int64         `json:"restored,omitempty"`     // the last revision of the old cluster, if this daemon has restored it
-	Etcd         Etcd          `json:"etcd"`
-	Members      Members       `json:"members"`
-	Upgrade      Upgrade       `json:"upgrade"`
-	Group        Group         `json:"group"`
-	DNS          DNS           `json:"dns"`
-	Migration    *Migration    `json:"migration,omitempty"` // only with --join, or while the cluster migrates
-	Rejected     *Rejected     `json:"rejected,omitempty"`  // the last client whose TLS handshake has failed, for ten minutes
+	// Whether clients are served, as far as this instance knows.
+	Clients *Clients `json:"clients"`
+	// The member on this instance.
+	Member Own `json:"member"`
+	// The file system that holds the data.
+	Disk *Disk `json:"disk,omitempty"`
+	// The database of the member on this instance.
+	Database *Database `json:"database,omitempty"`
+	// Whether the cluster has an archive.
+	Archived bool `json:"archived"`
+	// The progress of the archive. Only the leader has it.
+	Archive *Archive `json:"archive,omitempty"`
+	// The last verification of the archive, by any instance.
+	Verification *Verification `json:"verification,omitempty"`
+	// The last revision of the old cluster, if this daemon has restored it.
+	Restored int64 `json:"restored,omitempty"`
+	// The etcd versions on this instance.
+	Etcd Etcd `json:"etcd"`
+	// The cluster's member list.
+	Members Members `json:"members"`
+	// The upgrade lock, and any upgrade that has halted.
+	Upgrade Upgrade `json:"upgrade"`
+	// The Auto Scaling group.
+	Group Group `json:"group"`
+	// The cluster's DNS records.
+	DNS DNS `json:"dns"`
+	// Present if the daemon has the setting --join, or while a migration is in progress.
+	Migration *Migration `json:"migration,omitempty"`
+	// The last client whose TLS handshake with this member failed. It is shown for 10 minutes.
+	Rejected *Rejected `json:"rejected,omitempty"`
 
-	// ClientCertificates are the newest certificates of the ten applications that are due first.
+	// The newest certificates of the ten applications that need renewal first.
 	ClientCertificates []issued.Certificate `json:"clientCertificates,omitempty"`
 
-	Certificates []Certificate    `json:"certificates"`     // certificates that this instance presents or trusts; empty without TLS
-	Decisions    []LoggedDecision `json:"decisions"`        // the last ones, the newest first
-	Events       []events.Event   `json:"events,omitempty"` // the last ones of this daemon, the oldest first
+	// The certificates that this instance presents or trusts. Empty without TLS.
+	Certificates []Certificate `json:"certificates"`
+	// The daemon's last 20 decisions, newest first.
+	Decisions []LoggedDecision `json:"decisions"`
+	// The daemon's last 100 events, oldest first.
+	Events []events.Event `json:"events,omitempty"`
 }
 
 // Own is the member of this instance, as its server and its data report it.
 type Own struct {
-	ID      string     `json:"id,omitempty"`
-	Role    Role       `json:"role,omitempty"`
-	Answers Fact       `json:"answers"` // whether its server answers
-	Applied uint64     `json:"applied,omitempty"`
-	Alarm   string     `json:"alarm,omitempty"`
-	PID     int        `json:"pid,omitempty"`
-	Exits   int        `json:"exits,omitempty"` // how many times in a row its server has ended
-	Exited  *time.Time `json:"exited,omitempty"`
-	Detail  string     `json:"detail,omitempty"` // exit status and last output
-	Data    Data       `json:"data"`
+	// The member ID.
+	ID string `json:"id,omitempty"`
+	// `leader`, `follower`, `learner`, or `voter` while the leader is not known.
+	Role Role `json:"role,omitempty"`
+	// Whether etcd responds: `yes`, `no` or `unknown`.
+	Answers Fact `json:"answers"`
+	// The last Raft index that the member has applied.
+	Applied uint64 `json:"applied,omitempty"`
+	// etcd's active alarm, such as NOSPACE or CORRUPT.
+	Alarm string `json:"alarm,omitempty"`
+	// The process ID of etcd.
+	PID int `json:"pid,omitempty"`
+	// How many times in a row etcd has exited.
+	Exits int `json:"exits,omitempty"`
+	// When etcd last exited.
+	Exited *time.Time `json:"exited,omitempty"`
+	// etcd's exit status and last output.
+	Detail string `json:"detail,omitempty"`
+	// What the data directory holds: `empty`, `member` (a member's data), `broken` or `unknown`.
+	Data Data `json:"data"`
 }
 
 // Etcd has the versions of etcd on this instance.
 type Etcd struct {
-	Running   string   `json:"running,omitempty"`
-	Wanted    string   `json:"wanted,omitempty"`  // a minor or an exact version
-	Changing  bool     `json:"changing"`          // another version is wanted than runs
-	Cluster   string   `json:"cluster,omitempty"` // cluster version, only while the daemon needs it
+	// The version that is running.
+	Running string `json:"running,omitempty"`
+	// The configured version: a minor version, such as 3.7, or an exact one.
+	Wanted string `json:"wanted,omitempty"`
+	// Whether the configured version differs from the running one.
+	Changing bool `json:"changing"`
+	// etcd's cluster version. It is shown only during a version change.
+	Cluster string `json:"cluster,omitempty"`
+	// The versions that are installed.
 	Installed []string `json:"installed"`
-	Flags     []string `json:"flags,omitempty"` // names of the flags in --etcd-arg
+	// The names of the flags in --etcd-arg.
+	Flags []string `json:"flags,omitempty"`
 }
 
 // Role is the role of a member in its cluster.
@@ -98,76 +153,126 @@ const (
 
 // Members is the member list of the cluster.
 type Members struct {
-	Known  Fact       `json:"known"` // whether a quorum answers
-	At     *time.Time `json:"at,omitempty"`
-	Lost   *time.Time `json:"lost,omitempty"`  // since when no quorum answers
-	Asked  *time.Time `json:"asked,omitempty"` // when the leader's daemon last checked the health of all members
-	ID     string     `json:"id,omitempty"`
-	Leader string     `json:"leader,omitempty"` // instance
-	List   []Member   `json:"list"`
+	// Whether a quorum responds: `yes`, `no` or `unknown`.
+	Known Fact `json:"known"`
+	// When the list was read.
+	At *time.Time `json:"at,omitempty"`
+	// Since when no quorum has responded.
+	Lost *time.Time `json:"lost,omitempty"`
+	// When the leader's daemon last checked the health of all members.
+	Asked *time.Time `json:"asked,omitempty"`
+	// The cluster ID.
+	ID string `json:"id,omitempty"`
+	// The leader's instance.
+	Leader string `json:"leader,omitempty"`
+	// The members. Only a leader with a quorum checks the other members. On any other instance
+	// their `health` is `unknown`, unless they are terminated.
+	List []Member `json:"list"`
 }
 
 // Member is a member of the cluster. Only the leader's daemon checks the health of the others. A
 // [Survey] fills in what is missing.
 type Member struct {
-	ID        string     `json:"id"`
-	Instance  string     `json:"instance,omitempty"`
-	Address   string     `json:"address"`
-	ClientURL string     `json:"clientURL,omitempty"`
-	Zone      string     `json:"zone,omitempty"`
-	Role      Role       `json:"role"`
-	Health    Fact       `json:"health"`
-	Unhealthy *time.Time `json:"unhealthy,omitempty"` // since when
-	External  bool       `json:"external,omitempty"`  // it runs without this daemon
-	Ended     bool       `json:"ended,omitempty"`     // its instance is terminated
-	Version   string     `json:"version,omitempty"`
-	Applied   uint64     `json:"applied,omitempty"` // raft index
-	Lag       *uint64    `json:"lag,omitempty"`     // entries behind the most recent member
-	Alarm     string     `json:"alarm,omitempty"`
-	Speed     *Speed     `json:"speed,omitempty"`
-	Here      bool       `json:"here,omitempty"`  // the member of this instance; only in a survey
-	At        *time.Time `json:"at,omitempty"`    // when its health was established; only in a survey
-	Phase     Phase      `json:"phase,omitempty"` // of its instance; only in a survey
+	// The member ID.
+	ID string `json:"id"`
+	// The ID of the member's instance.
+	Instance string `json:"instance,omitempty"`
+	// The member's address.
+	Address string `json:"address"`
+	// The URL on which it serves clients.
+	ClientURL string `json:"clientURL,omitempty"`
+	// Its availability zone.
+	Zone string `json:"zone,omitempty"`
+	// `leader`, `follower`, `voter` (while the leader is not known), `learner` or `unstarted`
+	// (added, but not started yet).
+	Role Role `json:"role"`
+	// Whether it is healthy: `yes`, `no` or `unknown`.
+	Health Fact `json:"health"`
+	// Since when it has been unhealthy.
+	Unhealthy *time.Time `json:"unhealthy,omitempty"`
+	// True if it runs without the daemon, like the old members during a migration.
+	External bool `json:"external,omitempty"`
+	// True if its instance is terminated.
+	Ended bool `json:"ended,omitempty"`
+	// Its etcd version.
+	Version string `json:"version,omitempty"`
+	// The last Raft index that it has applied.
+	Applied uint64 `json:"applied,omitempty"`
+	// How many Raft entries it is behind the most up-to-date member.
+	Lag *uint64 `json:"lag,omitempty"`
+	// Its active etcd alarm, such as NOSPACE or CORRUPT.
+	Alarm string `json:"alarm,omitempty"`
+	// Its latencies, as averages over up to five minutes. A value is omitted if there was too
+	// little activity to measure it.
+	Speed *Speed `json:"speed,omitempty"`
+	// True for the member of the daemon in `here`. Not in /status.
+	Here bool `json:"here,omitempty"`
+	// When its health was established. Not in /status.
+	At *time.Time `json:"at,omitempty"`
+	// `launching` or `terminating`, unless its instance is in service. Not in /status.
+	Phase Phase `json:"phase,omitempty"`
 
 	read bool // it has responded to a quorum read of this survey
 }
 
 // Upgrade has the records about upgrades that the cluster stores.
 type Upgrade struct {
-	Known  Fact    `json:"known"`
-	Lock   *Record `json:"lock,omitempty"`
+	// Whether the daemon could read them: `yes`, `no` or `unknown`.
+	Known Fact `json:"known"`
+	// The upgrade lock, if an instance holds it.
+	Lock *Record `json:"lock,omitempty"`
+	// The upgrade that has failed and halted, if there is one.
 	Halted *Record `json:"halted,omitempty"`
 }
 
 // Record is an upgrade lock or a halted upgrade.
 type Record struct {
-	Owner string     `json:"owner"` // instance
-	From  string     `json:"from,omitempty"`
-	To    string     `json:"to,omitempty"`
-	Work  string     `json:"work,omitempty"` // what the owner does, such as "upgrades etcd 3.6 to 3.7"
-	Why   string     `json:"why,omitempty"`
-	Since *time.Time `json:"since,omitempty"` // when this daemon last saw it change
+	// The instance that holds the lock, or whose upgrade failed.
+	Owner string `json:"owner"`
+	// The etcd version before the upgrade.
+	From string `json:"from,omitempty"`
+	// The etcd version after the upgrade.
+	To string `json:"to,omitempty"`
+	// What the instance is doing, as text for people.
+	Work string `json:"work,omitempty"`
+	// Why the upgrade halted.
+	Why string `json:"why,omitempty"`
+	// When this daemon last saw the lock change.
+	Since *time.Time `json:"since,omitempty"`
 }
 
 // Group is the auto-scaling group.
 type Group struct {
-	Known     Fact       `json:"known"`
-	At        *time.Time `json:"at,omitempty"`
-	Desired   int        `json:"desired"`
-	Silent    []string   `json:"silent,omitempty"`  // regions that did not answer the last request; their older data is used
-	Regions   []string   `json:"regions,omitempty"` // of a cluster in several regions
+	// Whether the daemon could read the group: `yes`, `no` or `unknown`.
+	Known Fact `json:"known"`
+	// When the group was read.
+	At *time.Time `json:"at,omitempty"`
+	// The desired capacity.
+	Desired int `json:"desired"`
+	// The regions in which the last AWS request failed. The daemon uses older data for them.
+	Silent []string `json:"silent,omitempty"`
+	// All regions of a multi-region cluster.
+	Regions []string `json:"regions,omitempty"`
+	// The instances of the group and of the members.
 	Instances []Instance `json:"instances"`
 }
 
 // Instance is an instance of the group or of a member.
 type Instance struct {
-	ID      string   `json:"id"`
-	Address string   `json:"address,omitempty"`
-	Zone    string   `json:"zone,omitempty"`
-	State   EC2State `json:"state"`
-	InGroup bool     `json:"inGroup"` // false also while it is leaving the group
+	// The instance ID.
+	ID string `json:"id"`
+	// Its IP address.
+	Address string `json:"address,omitempty"`
+	// Its availability zone.
+	Zone string `json:"zone,omitempty"`
+	// Its state in EC2: `pending`, `running`, `stopped`, `gone` (terminated) or `unknown`.
+	State EC2State `json:"state"`
+	// Whether it is in the group. False once it starts to leave.
+	InGroup bool `json:"inGroup"`
 
-	Phase    Phase      `json:"phase,omitempty"`
+	// `launching` or `terminating`, unless it is in service.
+	Phase Phase `json:"phase,omitempty"`
+	// When it was launched.
 	Launched *time.Time `json:"launched,omitempty"`
 }
 
@@ -182,12 +287,20 @@ const (
 
 // DNS is the hosted zone. Only the leader's daemon compares it with what it should contain.
 type DNS struct {
-	Configured bool       `json:"configured"`
-	Known      Fact       `json:"known"`
-	At         *time.Time `json:"at,omitempty"`
-	Zone       string     `json:"zone,omitempty"`
-	Name       string     `json:"name,omitempty"`  // DNS name of the cluster for clients
-	Drift      Fact       `json:"drift"`           // whether it differs from what it should contain
-	Wrong      []string   `json:"wrong,omitempty"` // the record sets that differ
-	Addresses  []string   `json:"addresses,omitempty"`
+	// Whether the daemon has a hosted zone.
+	Configured bool `json:"configured"`
+	// Whether the daemon could read the hosted zone: `yes`, `no` or `unknown`.
+	Known Fact `json:"known"`
+	// When the hosted zone was read.
+	At *time.Time `json:"at,omitempty"`
+	// The name of the hosted zone.
+	Zone string `json:"zone,omitempty"`
+	// The DNS name that clients use.
+	Name string `json:"name,omitempty"`
+	// Whether any record is wrong: `yes`, `no` or `unknown`. Only the leader checks this.
+	Drift Fact `json:"drift"`
+	// The record sets that are wrong.
+	Wrong []string `json:"wrong,omitempty"`
+	// The addresses in the record of that name.
+	Addresses []string `json:"addresses,omitempty"`
 }

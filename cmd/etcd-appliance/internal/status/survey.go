@@ -18,19 +18,31 @@ import (
 // Survey is the state of a cluster. It combines the statuses of the daemons, the responses of the
 // members, and what AWS shows. Each of these facts has a time, and the newest wins: see evidence.go.
 type Survey struct {
-	Healthy  bool     `json:"healthy"`
-	Verdict  Verdict  `json:"verdict"`
-	Problems []string `json:"problems"` // why it is not healthy
-	// Notices are worth knowing, but say nothing against the cluster's health.
+	// Whether the command exits with 0.
+	Healthy bool `json:"healthy"`
+	// The summary at the top of the text output.
+	Verdict Verdict `json:"verdict"`
+	// Why the cluster is not healthy.
+	Problems []string `json:"problems"`
+	// Findings that do not change the exit code: rejected clients, a leftover --join, and voters
+	// that share an availability zone.
 	Notices []string `json:"notices,omitempty"`
-	Here    Status   `json:"here"`
+	// The status of the daemon that the command queried. From CloudWatch, it is that of the
+	// best-informed daemon, usually the leader's.
+	Here Status `json:"here"`
+	// The members, merged from all sources.
 	Members []Member `json:"members"`
-	Others  []Agent  `json:"others"`
-	Remote  bool     `json:"remote,omitempty"` // it is from CloudWatch, and as old as Here.At
+	// The daemons of the other instances.
+	Others []Agent `json:"others"`
+	// True if the statuses were read from CloudWatch. They are then as old as `here.at`.
+	Remote bool `json:"remote,omitempty"`
 
-	At         time.Time  `json:"at"`                   // when the facts were collected
-	NonMembers []Instance `json:"nonMembers,omitempty"` // the other instances of the group
-	Change     *Change    `json:"change,omitempty"`     // in progress, whether or not it goes well
+	// When the facts were collected.
+	At time.Time `json:"at"`
+	// The group's instances that are not members.
+	NonMembers []Instance `json:"nonMembers,omitempty"`
+	// The change that is in progress, whether or not it is going well.
+	Change *Change `json:"change,omitempty"`
 
 	found       []problem // the same as Problems
 	cloud       *Cloud    // nil if only the daemons have read AWS
@@ -40,10 +52,14 @@ type Survey struct {
 
 // Agent is the daemon of another instance.
 type Agent struct {
-	Instance string  `json:"instance"`
-	Address  string  `json:"address"`
-	Error    string  `json:"error,omitempty"` // why it does not answer
-	Status   *Status `json:"status,omitempty"`
+	// The instance ID.
+	Instance string `json:"instance"`
+	// Its IP address.
+	Address string `json:"address"`
+	// Why its status is missing.
+	Error string `json:"error,omitempty"`
+	// Its daemon's status.
+	Status *Status `json:"status,omitempty"`
 }
 
 // Surveyor collects surveys.

@@ -11,11 +11,17 @@ import (
 
 // Verdict answers whether the cluster is well. The terminal and the page show the same words.
 type Verdict struct {
-	Grade  Grade       `json:"grade"`
-	Title  string      `json:"title"`
-	Cause  string      `json:"cause"`
-	Report states.Code `json:"report,omitempty"` // docs/reports.md explains under this code what to do
-	Remedy *Remedy     `json:"remedy,omitempty"`
+	// `good`, `busy` (a change is in progress, and nothing is wrong), `warn`, or `bad` (clients
+	// cannot write, or data is at risk).
+	Grade Grade `json:"grade"`
+	// A few words, such as `Healthy` or `Quorum lost`.
+	Title string `json:"title"`
+	// The explanation, as text for people.
+	Cause string `json:"cause"`
+	// The code under which docs/reports.md explains the problem.
+	Report states.Code `json:"report,omitempty"`
+	// What to do about it.
+	Remedy *Remedy `json:"remedy,omitempty"`
 
 	names states.Report // the problem that it names
 }

@@ -22,11 +22,17 @@ const replaceTime = 5 * time.Minute
 
 // Vitals are the metrics in CloudWatch, by their names there.
 type Vitals struct {
-	Serving    int      // 1 if clients can write through this member
-	Problems   int      // conditions that need an operator if they last
-	Restored   int      // 1 if this instance has just restored the cluster
-	Expiring   int      `json:",omitempty"` // applications whose certificates are due; without any, the metric costs nothing
-	ArchiveAge *float64 `json:",omitempty"` // seconds; only from the daemon that writes the archive
+	// 1 if clients can write through this member, otherwise 0.
+	Serving int
+	// The number of problems that `status` lists, as far as this instance knows them.
+	Problems int
+	// 1 for five minutes after this instance has restored the cluster, otherwise 0.
+	Restored int
+	// The number of applications whose certificate is due for renewal. It is sent only if there are
+	// any, and otherwise costs nothing.
+	Expiring int `json:",omitempty"`
+	// The age of the latest recovery point, in seconds. Only the leader sends it.
+	ArchiveAge *float64 `json:",omitempty"`
 }
 
 // Vitals returns the metrics of a snapshot. They follow from the judgement that status shows, as far

@@ -15,21 +15,27 @@ type Line = operation.Line
 
 // Plan is what a command has shown before it changes something.
 type Plan struct {
+	// The command that would run.
 	Command string `json:"command"`
 	Target
+	// Always true.
 	DryRun bool `json:"dry_run"`
-	// Changes says that the command would change something.
+	// Whether the command would change anything.
 	Changes bool `json:"changes"`
 	Data
+	// The lines of the plan.
 	Lines []Line `json:"plan"`
 }
 
 // Target is the cluster that a plan changes. An empty field is unknown.
 type Target struct {
+	// The cluster's name.
 	Cluster string `json:"cluster,omitempty"`
+	// Its AWS account.
 	Account string `json:"account,omitempty"`
-	Region  string `json:"region,omitempty"`
-	// Endpoints are set instead of the other fields if only they name the cluster.
+	// Its AWS region.
+	Region string `json:"region,omitempty"`
+	// Replaces `cluster`, `account` and `region` if only --endpoints names the cluster.
 	Endpoints []string `json:"endpoints,omitempty"`
 }
 
@@ -43,24 +49,34 @@ func (t Target) String() string {
 
 // Data says which data a restore, recovery or revert brings back.
 type Data struct {
-	Revision int64     `json:"revision,omitempty"` // the recovery point
-	Time     time.Time `json:"time,omitzero"`      // of that revision, if the source has it
-	Source   string    `json:"source_cluster_id,omitempty"`
-	Replaces string    `json:"replaced_cluster_id,omitempty"`
-	Instance string    `json:"instance,omitempty"` // on which the new cluster starts
-	// Unreachable are the members that may have later writes.
+	// The revision that a restore, `recover` or `revert` returns to, if it is known.
+	Revision int64 `json:"revision,omitempty"`
+	// The time of that revision, if it is known.
+	Time time.Time `json:"time,omitzero"`
+	// The ID of the cluster whose data is restored.
+	Source string `json:"source_cluster_id,omitempty"`
+	// The ID of the cluster that is replaced.
+	Replaces string `json:"replaced_cluster_id,omitempty"`
+	// The instance on which the new cluster starts.
+	Instance string `json:"instance,omitempty"`
+	// The members that could not be reached, and may have later writes.
 	Unreachable []string `json:"unreachable,omitempty"`
-	// NeedsPerson says that the command refuses --yes for this plan.
-	NeedsPerson bool  `json:"needs_confirmation,omitempty"`
-	Keys        *Keys `json:"keys,omitempty"`
+	// True if the plan has a warning that --yes does not confirm.
+	NeedsPerson bool `json:"needs_confirmation,omitempty"`
+	// What `revert` would do.
+	Keys *Keys `json:"keys,omitempty"`
 }
 
 // Keys counts what a revert does.
 type Keys struct {
-	Restore   int   `json:"restore"`
-	Delete    int   `json:"delete"`
-	Skip      int   `json:"skip"`
-	KeepAfter int64 `json:"keep_after"` // the value of --keep-after that applies this plan
+	// The number of keys that it would restore.
+	Restore int `json:"restore"`
+	// The number of keys that it would delete.
+	Delete int `json:"delete"`
+	// The number of keys that it would skip.
+	Skip int `json:"skip"`
+	// The value for --keep-after that applies this plan.
+	KeepAfter int64 `json:"keep_after"`
 }
 
 // Add appends a line, as one row. A line that continues another gets its label, and a blank one

@@ -85,10 +85,14 @@ const (
 
 // Check is one line of the output: what was checked, what was found, and how to fix it.
 type Check struct {
+	// `pass`, `warn` (it needs attention, or could not be checked) or `FAIL`.
 	Status Status `json:"status"`
-	What   string `json:"what"`
-	Saw    string `json:"saw"`
-	Fix    string `json:"fix,omitempty"`
+	// What was checked.
+	What string `json:"what"`
+	// What the check found.
+	Saw string `json:"saw"`
+	// How to fix it.
+	Fix string `json:"fix,omitempty"`
 }
 
 func pass(what, saw string, args ...any) Check {

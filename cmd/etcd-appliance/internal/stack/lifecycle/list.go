@@ -18,17 +18,27 @@ import (
 
 // Cluster is a line of the command list.
 type Cluster struct {
+	// The cluster's name.
 	Name string `json:"name"`
-	// Health is the title of its status, the state of a stack without one, or Deleted.
-	Health        string `json:"health"`
-	Healthy       bool   `json:"healthy"`
-	Deleted       bool   `json:"deleted,omitempty"`    // create brings it back
-	StackState    string `json:"stackState,omitempty"` // empty without a stack
-	Etcd          string `json:"etcd,omitempty"`
-	Instances     int    `json:"instances"`
-	InstanceType  string `json:"instanceType,omitempty"`
-	DatabaseBytes int64  `json:"databaseBytes,omitempty"`
-	Problem       string `json:"problem,omitempty"` // the cause of its health, unless it is healthy
+	// The title that `status` shows. Without a status, it is the stack's state, `Unknown` or
+	// `Deleted`.
+	Health string `json:"health"`
+	// Whether the cluster is healthy.
+	Healthy bool `json:"healthy"`
+	// True for a deleted cluster that `create` can bring back.
+	Deleted bool `json:"deleted,omitempty"`
+	// The state of its CloudFormation stack, if it has one.
+	StackState string `json:"stackState,omitempty"`
+	// Its etcd version.
+	Etcd string `json:"etcd,omitempty"`
+	// The desired capacity of its group.
+	Instances int `json:"instances"`
+	// Its EC2 instance type.
+	InstanceType string `json:"instanceType,omitempty"`
+	// The size of its database file.
+	DatabaseBytes int64 `json:"databaseBytes,omitempty"`
+	// Why it is not healthy.
+	Problem string `json:"problem,omitempty"`
 }
 
 // List returns the clusters that the templates have made in the region, and the deleted ones that have an archive.

@@ -13,11 +13,15 @@ import (
 
 // Setting is a parameter of a stack.
 type Setting struct {
-	Name      string `json:"name"`
-	Value     string `json:"value"`
-	IsDefault bool   `json:"default"`
-	// Actual is the value that roll, secure or rekey has put in its place; empty if none has.
-	Actual      string `json:"actual,omitempty"`
+	// The parameter's name.
+	Name string `json:"name"`
+	// Its value in the stack.
+	Value string `json:"value"`
+	// Whether that is the template's default.
+	IsDefault bool `json:"default"`
+	// The value in effect, if `roll`, `secure` or `rekey` has overridden the parameter.
+	Actual string `json:"actual,omitempty"`
+	// The parameter's description.
 	Description string `json:"description,omitempty"`
 }
 

@@ -13,13 +13,22 @@ import (
 
 // Event is one line of etcd-appliance events. It is stored in CloudWatch, so fields are only added.
 type Event struct {
-	Time     time.Time   `json:"time"`
-	Kind     Kind        `json:"kind"`
-	Instance string      `json:"instance,omitempty"` // whose daemon has seen or decided it
-	By       string      `json:"by,omitempty"`       // who has run the command
-	What     string      `json:"what"`
-	Why      string      `json:"why,omitempty"`
-	Report   states.Code `json:"report,omitempty"`
+	// When it happened.
+	Time time.Time `json:"time"`
+	// What it is about: `instance`, `cluster`, `member`, `leader`, `upgrade`, `restore`, `client`,
+	// `command` (an operator's), or a report that was `raised` or `cleared`.
+	Kind Kind `json:"kind"`
+	// The instance whose daemon observed or decided it.
+	Instance string `json:"instance,omitempty"`
+	// The login name and AWS identity of the operator who ran the command.
+	By string `json:"by,omitempty"`
+	// What happened. A text in the imperative, such as `remove member`, is a decision, and is
+	// repeated each minute until it succeeds.
+	What string `json:"what"`
+	// The reason.
+	Why string `json:"why,omitempty"`
+	// The code of the report that it concerns.
+	Report states.Code `json:"report,omitempty"`
 }
 
 // Kind is the stable code of an event.

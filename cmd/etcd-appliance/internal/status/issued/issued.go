@@ -19,13 +19,18 @@ const Nameless = "client"
 
 // Certificate is the newest certificate of a user. Its JSON is stored, so the fields must stay.
 type Certificate struct {
-	User     string    `json:"user"`
-	NoUser   bool      `json:"noUser,omitempty"` // the certificate itself does not name the user
-	Issued   time.Time `json:"issued"`
+	// The application's etcd user.
+	User string `json:"user"`
+	// True if the certificate itself does not name the user.
+	NoUser bool `json:"noUser,omitempty"`
+	// When it was issued.
+	Issued time.Time `json:"issued"`
+	// When it expires.
 	NotAfter time.Time `json:"notAfter"`
-	// Client is the address from which an IAM role has requested it; empty if an operator has signed it.
-	Client    string `json:"client,omitempty"`
-	IsRenewal bool   `json:"renewal,omitempty"` // it has replaced a valid one
+	// The address from which an IAM role requested it. Omitted if an operator issued it.
+	Client string `json:"client,omitempty"`
+	// True if it replaced a certificate that was still valid.
+	IsRenewal bool `json:"renewal,omitempty"`
 }
 
 // Due returns the time from which the certificate needs attention. One that is renewed regularly
