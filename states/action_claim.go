@@ -33,7 +33,7 @@ func (t *turn) updateClaim(v *verdict) {
 		v.commands = append(v.commands, CreateClaim{Record: want})
 		v.needs.Zone = paceAfter(t.failsFor(CreateClaimFailure))
 	case !ours && t.claimPrecedesApproval():
-		text := "an earlier claim was put back before the restored data was approved, so DNS is not updated: run etcd-appliance restore --cluster"
+		text := "an earlier version of the claim was restored before the restored data was approved, so DNS is not updated: run etcd-appliance restore --cluster"
 		v.advise(ClaimConflict, text, Remedy{RestoreLatest, t.Self.ID})
 	case !ours && !t.claimIsOutdated():
 		v.report(ClaimConflict, cmp.Or(c.Foreign, fmt.Sprintf("the bootstrap claim belongs to cluster %x: another cluster has this name", c.Record.Cluster(t.PeerTLS, t.PeerPort)))+"; DNS is not updated")

@@ -30,7 +30,7 @@ func (t *turn) restoreData(needs Needs) verdict {
 			v.advise(RestoreFailed, waits+": start its daemon, or terminate it", t.remedyOfBlockedRestore())
 		}
 	case t.claimMayBeStale():
-		v.why = "this instance has just left the cluster of the claim as replaced: waiting for a newer claim"
+		v.why = "the claim still names the replaced cluster that this instance has just left: waiting for a newer claim"
 	case t.hasLostRestoredData():
 		v.why = "the restored cluster has lost its data: replacing it"
 		v.commands = []Command{UpdateClaim{Old: *r, New: t.claimToRestoreAgain()}}

@@ -378,31 +378,31 @@ func (c *StartEtcd) tls() string {
 }
 
 func (c StopEtcd) String() string     { return "stop etcd: " + c.Why }
-func (c SetAsideData) String() string { return "set the data directory aside: " + c.Why }
+func (c SetAsideData) String() string { return "move the old data away: " + c.Why }
 func (c ReviewData) String() string {
 	if c.CopyOnly {
-		return "copy the data that was set aside to the archive"
+		return "copy the old data of this instance to the archive"
 	}
-	return "review the data that was set aside"
+	return "check the old data of this instance for writes that the cluster lacks"
 }
 func (NoteEarlierData) String() string { return "look for data of earlier clusters in the archive" }
-func (RecordJoined) String() string    { return "record that this member is a voter" }
-func (c UseKey) String() string        { return "use the authority key " + c.Key }
+func (RecordJoined) String() string    { return "note on disk that this member is a voter" }
+func (c UseKey) String() string        { return "use the CA key " + c.Key }
 func (StartArchive) String() string    { return "start archiving the cluster" }
-func (ShedClients) String() string     { return "shed clients" }
-func (AdmitClients) String() string    { return "admit clients" }
+func (ShedClients) String() string     { return "disconnect the clients of this member" }
+func (AdmitClients) String() string    { return "accept clients again" }
 func (StopArchive) String() string     { return "stop archiving the cluster" }
 func (VerifyArchive) String() string   { return "verify the archive" }
-func (FinishArchive) String() string   { return "archive what the stopped etcd has written last" }
+func (FinishArchive) String() string   { return "archive the last writes of the stopped etcd" }
 func (HoldJoinLock) String() string    { return "hold the join lock" }
 func (ReleaseJoinLock) String() string { return "release the join lock" }
 func (c RestoreData) String() string {
 	if c.Stage {
-		return fmt.Sprintf("stage the newest data of cluster %x", c.Clusters[0])
+		return fmt.Sprintf("prepare the newest data of cluster %x", c.Clusters[0])
 	}
-	s := fmt.Sprintf("restore the data of cluster %x from the archive", c.Clusters)
+	s := "restore the data of cluster " + strings.Trim(fmt.Sprintf("%x", c.Clusters), "[]") + " from the archive"
 	if c.Kept {
-		s = fmt.Sprintf("restore the data of cluster %x that was set aside", c.Clusters[0])
+		s = fmt.Sprintf("restore the data of cluster %x from this instance's disk", c.Clusters[0])
 	}
 	if c.Revision != 0 {
 		s += fmt.Sprintf(", revision %d", c.Revision)
@@ -442,10 +442,10 @@ func (c Compact) String() string {
 	return fmt.Sprintf("compact the revisions up to %d: %s", c.Revision, c.Why)
 }
 func (c RecordHistory) String() string {
-	return fmt.Sprintf("record the history of the cluster: %x", c.History.Clusters)
+	return fmt.Sprintf("store the IDs of the earlier clusters: %x", c.History.Clusters)
 }
 func (c RecordMigration) String() string {
-	return fmt.Sprintf("record the migration from %v as %s", c.Migration.Hosts, c.Migration.Phase)
+	return fmt.Sprintf("store the phase of the migration from %v: %s", c.Migration.Hosts, c.Migration.Phase)
 }
 func (c HaltUpgrade) String() string {
 	return fmt.Sprintf("halt the upgrade to etcd %s", c.Lock.Goal())

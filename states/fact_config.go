@@ -40,7 +40,7 @@ type Config struct {
 	RecoverAfter time.Duration
 	ClientTLS    bool // clients connect over TLS only
 	PeerTLS      bool // the other members connect over TLS only
-	Authority    bool // the certificates come from the authority key, with which a running cluster can move to TLS
+	Authority    bool // the certificates come from the CA key, with which a running cluster can move to TLS
 	Public       bool // members use their public addresses
 	// ReplaceUnhealthyAfter is how long a member may be unhealthy on a running instance before the leader asks the
 	// group to replace the instance. Zero disables the replacement.

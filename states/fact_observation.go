@@ -39,9 +39,9 @@ type Observation struct {
 	ArchiveMatch  ArchiveMatch   // which members the archive agrees with
 	ArchiveAccess ArchiveAccess  // whether this instance reaches the archive
 	Earlier       Earlier        // archived data for a first cluster
-	NewKey        string         // the authority keys that the group's tag names, if this daemon is to start again with them
-	Certificates  bool           // this instance has valid certificates from the authority key, for a server that is to use them
-	Trust         Trust          // the authority keys that the group's tag names, once this instance has certificates for a server that trusts them
+	NewKey        string         // the CA keys that the group's tag names, if this daemon is to start again with them
+	Certificates  bool           // this instance has valid certificates from the CA key, for a server that is to use them
+	Trust         Trust          // the CA keys that the group's tag names, once this instance has certificates for a server that trusts them
 	PlainHTTP     Fact           // whether the group's tag lets clients use plain HTTP in a cluster that moves to TLS; unknown if there is none
 
 	Failures []Failure // requests and commands that keep failing, by What

@@ -94,13 +94,13 @@ const DaemonSilent Code = "daemon_silent"
 
 // Silence returns the report for such an instance.
 func Silence(instance string) Report {
-	text := "the daemon of " + instance + " is down, or cannot be reached: it repairs and archives nothing"
+	text := "the daemon of " + instance + " is down, or cannot be reached: it cannot repair the cluster or write the archive"
 	return Report{DaemonSilent, text, Remedy{Revive, instance}}
 }
 
 // Unreachable returns the report for an instance in service that is no member and does not respond.
 func Unreachable(instance string) Report {
-	text := instance + " is in service, but is no member and does not respond: the group launches no replacement for it"
+	text := instance + " is in service, but is not a member and does not respond: the group launches no replacement for it"
 	return Report{InstanceUnreachable, text, Remedy{Replace, instance}}
 }
 

@@ -1,5 +1,7 @@
 package states
 
+import "cmp"
+
 // State is the state of a daemon.
 type State string
 
@@ -14,6 +16,22 @@ const (
 	LeadingHousekeeping State = "LeadingHousekeeping" // the member is the leader: removes terminated members, updates claim and DNS
 	Leaving             State = "Leaving"             // the daemon is being stopped, or its instance terminated
 )
+
+// activities has the words for each state. Upgrading also restarts etcd for other changes than its
+// version, and Leaving also stops a daemon whose member stays.
+var activities = map[State]string{
+	Discovering:         "looking for a cluster",
+	Bootstrapping:       "forming the cluster",
+	Joining:             "joining",
+	Running:             "running",
+	Upgrading:           "restarting etcd",
+	LeadingHousekeeping: "leading",
+	Leaving:             "stopping",
+}
+
+// Activity returns what a daemon in this state is doing, in words for people. Logs, metrics and JSON
+// have the state's name, which is also the result for a state of a later release.
+func (s State) Activity() string { return cmp.Or(activities[s], string(s)) }
 
 // Event is the cause of a transition. Staying in a state is not an event.
 type Event string

@@ -29,8 +29,8 @@ func (a Trust) purpose() string {
 	case 0:
 		return ""
 	case 1:
-		return "with the authority key " + keys[0]
+		return "with the CA key " + keys[0]
 	default:
-		return "with the authority keys " + strings.Join(keys, " and ")
+		return "with the CA keys " + strings.Join(keys, " and ")
 	}
 }

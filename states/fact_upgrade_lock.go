@@ -42,7 +42,7 @@ const (
 	ToMinor                // the next minor, or the one before
 	ToPatch                // another patch of the same minor
 	ToEncryption           // the next step towards TLS, with the same version
-	ToTrust                // another authority key, with the same version
+	ToTrust                // another CA key, with the same version
 	Defragmentation        // of its database, with the same version
 )
 

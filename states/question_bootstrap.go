@@ -31,7 +31,7 @@ func (t *turn) bootstrapDue() (string, bool) {
 		return t.groupComplete()
 	case t.inPendingClaim():
 		if t.Disk.SetAside && !t.Claim.Record.restores() {
-			return "the data of the first start was set aside: joining once the other members have formed the cluster", false
+			return "the data of the first start was moved away: joining once the other members have formed the cluster", false
 		}
 		if why := t.silentPeer(); why != "" {
 			return why, false
@@ -105,13 +105,13 @@ func (t *turn) groupComplete() (string, bool) {
 	self, _ := t.Group.Instance(t.Self.ID)
 	switch {
 	case t.Now.Sub(t.Group.At) > staleGroup:
-		return "waiting for current data of the auto-scaling group", false
+		return "waiting for the current state of the auto-scaling group", false
 	case !self.InGroup || self.Address == "":
 		return "waiting for the auto-scaling group to list this instance", false
 	case wanted <= 0 || up < wanted && !t.restoresAfterLoss(): // one instance is enough for a restore
 		return fmt.Sprintf("waiting for the group: %d of %d instances are up", up, wanted), false
 	case up > wanted && t.Claim.Store == ClaimNowhere: // each instance derives the members from the group, and all must derive the same
-		return fmt.Sprintf("waiting for the group: %d instances are up, and it wants %d", up, wanted), false
+		return fmt.Sprintf("waiting for the group: %d instances are up, but its desired capacity is %d", up, wanted), false
 	}
 	if why := t.silentPeer(); why != "" {
 		return why, false

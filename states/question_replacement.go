@@ -51,7 +51,7 @@ func (t *turn) restoreBlocked() string {
 	case !t.restoresAfterLoss():
 		return "no member is left, and --on-total-loss is not restore"
 	case !t.hasCurrentGroup() || len(t.Group.Silent) > 0:
-		return "waiting for current data of the auto-scaling group"
+		return "waiting for the current state of the auto-scaling group"
 	case c.isBlocked():
 		return "waiting for " + c.blocker()
 	case !t.hasDiskReports():
@@ -74,7 +74,7 @@ func (t *turn) outlivesVoters() bool {
 // afterTotalLoss reports whether the lost cluster is replaced now, and returns the reason. The
 // claim lacks members that have joined while AWS did not answer, so the census counts the group too.
 func (t *turn) afterTotalLoss() (string, bool) {
-	const lost = "TOTAL LOSS: every instance of the claim is terminated or has failed: "
+	const lost = "TOTAL LOSS: all instances of the cluster are terminated or have failed: "
 	const unformed = "every instance of the bootstrap claim was terminated before the cluster had formed: "
 	c := t.takeCensus(nil)
 	waits := !t.hasBeenQuietFor(t.waitAfterLoss(c)) || t.State == Discovering && !t.hasAskedDaemons()
@@ -200,11 +200,11 @@ func (t *turn) recoveryBlocked(c census) string {
 	case t.Claim.Exists != Yes || !t.Claim.Record.isOf(t.Disk.Cluster, t.PeerPort):
 		return "the bootstrap claim does not belong to this cluster"
 	case len(t.Group.Silent) > 0 || t.Now.Sub(t.Group.At) > staleGroup:
-		return "waiting for current data of the auto-scaling group"
+		return "waiting for the current state of the auto-scaling group"
 	case t.silentPeer() != "":
 		return t.silentPeer()
 	case c.standing == holding:
-		return c.instance + " has data, and its etcd does not say how much"
+		return c.instance + " has data, but its etcd does not report how recent it is"
 	case c.isBlocked():
 		return "waiting for " + c.blocker()
 	case !t.hasDiskReports():

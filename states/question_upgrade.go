@@ -252,7 +252,7 @@ func (t *turn) upgradeBlocked(lock *UpgradeLock) string {
 	case t.Ending.Announced == Yes: // Auto Scaling may be unable to confirm it
 		return "waiting: the instance metadata announces a termination"
 	case !t.hasCurrentGroup():
-		return "waiting for current data of the auto-scaling group"
+		return "waiting for the current state of the auto-scaling group"
 	case t.Cluster.Known != Yes || t.Cluster.Asked.Before(t.entered) || t.Cluster.Asked.Before(t.Cluster.At):
 		return "checking the other members"
 	}

@@ -175,10 +175,10 @@ func TestUpgradeBlocked_ByStaleOrMissingFacts(t *testing.T) {
 		why   string // a part of the reason
 	}{
 		{"all conditions hold", nil, nil, ""},
-		{"group not known after a failed request", nil, func(o *Observation) { o.Group.Known = No }, "current data of the auto-scaling group"},
-		{"group never read", nil, func(o *Observation) { o.Group.Known = Unknown }, "current data of the auto-scaling group"},
+		{"group not known after a failed request", nil, func(o *Observation) { o.Group.Known = No }, "current state of the auto-scaling group"},
+		{"group never read", nil, func(o *Observation) { o.Group.Known = Unknown }, "current state of the auto-scaling group"},
 		{"group read 1m ago", []string{"tick 1m", "members 7 at 3.6 leader i-b: i-a, i-b, i-c"}, nil, ""},
-		{"group read more than 1m ago", []string{"tick 60001ms", "members 7 at 3.6 leader i-b: i-a, i-b, i-c"}, nil, "current data of the auto-scaling group"},
+		{"group read more than 1m ago", []string{"tick 60001ms", "members 7 at 3.6 leader i-b: i-a, i-b, i-c"}, nil, "current state of the auto-scaling group"},
 		{"no quorum", []string{"members no-quorum"}, nil, "checking the other members"},
 		{"members checked in another state", []string{"tick 1ms", "state Running"}, nil, "checking the other members"},
 		{"member list newer than the health check", nil, func(o *Observation) { o.Cluster.At = o.Cluster.At.Add(1) }, "checking the other members"},

@@ -83,7 +83,7 @@ func (t *turn) reportLostFounder(v *verdict) {
 	const advice = " without this one: terminate it, so that the group can start over"
 	switch waited := t.Now.Sub(t.entered); {
 	case t.blocksFounding() && waited > reportAfter:
-		v.advise(BootstrapStuck, "the other instances of the bootstrap claim are no majority"+advice, Remedy{Terminate, t.Self.ID})
+		v.advise(BootstrapStuck, "the other instances of the bootstrap claim are not a majority"+advice, Remedy{Terminate, t.Self.ID})
 	case waited > foundingTimeout:
 		v.advise(BootstrapStuck, "the other instances of the bootstrap claim have not formed the cluster"+advice, Remedy{Terminate, t.Self.ID})
 	}

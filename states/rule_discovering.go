@@ -33,7 +33,7 @@ func (t *turn) discover() verdict {
 	case t.Disk.State == DiskBroken && t.Disk.Joined:
 		return move(FoundData, "found the data of a voter that cannot be read")
 	case t.Disk.State == DiskBroken:
-		return verdict{needs: needs, why: "the data directory contains files but no member", commands: []Command{SetAsideData{Why: "no usable member: " + t.Disk.Error}}}
+		return verdict{needs: needs, why: "the data directory contains files, but no usable etcd data", commands: []Command{SetAsideData{Why: "no usable member: " + t.Disk.Error}}}
 	case t.Self.ID == "":
 		return wait("waiting for the instance ID from the metadata service")
 	}

@@ -25,7 +25,7 @@ func (t *turn) joinStep() verdict {
 		return t.joinStopped()
 	case t.Disk.State == DiskBroken:
 		return verdict{
-			why: "the data directory contains files but no member", needs: Needs{Cluster: fast},
+			why: "the data directory contains files, but no usable etcd data", needs: Needs{Cluster: fast},
 			commands: []Command{SetAsideData{Why: "no usable member: " + t.Disk.Error}},
 		}
 	case t.Disk.State != DiskEmpty:
@@ -97,7 +97,7 @@ func (t *turn) joinWithoutData(p *Peer) verdict {
 // startEmpty starts the server of the member that the list has for this instance.
 func (t *turn) startEmpty(v *verdict, minor MinorVersion) {
 	if etcd := &t.Process; etcd.Exits > 1 && etcd.Reason != ExitRemoved { // a single exit may be chance, for example if the member list changed meanwhile
-		v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row: %s", etcd.Exits, etcd.Detail))
+		v.report(EtcdCrashLoop, fmt.Sprintf("etcd exited %d times in a row: %s", etcd.Exits, etcd.Detail))
 	}
 	if t.startDue() {
 		v.commands = append(v.commands, StartEtcd{
@@ -299,7 +299,7 @@ func (t *turn) joinRunning() verdict {
 		v.why = "waiting for etcd to stop"
 	case t.missedPublishAck():
 		v.why = "etcd has the data but does not serve: restarting it"
-		v.commands = append(v.commands, StopEtcd{Why: "it missed its publish acknowledgement, which was in the snapshot"})
+		v.commands = append(v.commands, StopEtcd{Why: "it missed the confirmation of its join, and would wait forever"})
 	case t.wasDropped() && t.missesRemoval() && t.isRemovalConfirmed(): // it may be a voter already
 		return t.stopRemoved()
 	case t.votesInLostCluster():
@@ -316,7 +316,7 @@ func (t *turn) joinRunning() verdict {
 	case t.Cluster.Known != Yes || !listed:
 		v.why = "waiting for this member to appear in the member list"
 	case !me.Started():
-		v.why = "waiting for etcd to publish its name"
+		v.why = "waiting for etcd to announce itself to the cluster"
 	case me.Learner:
 		t.promoteCopy(&v, me)
 	case !local.Serves():
@@ -369,9 +369,9 @@ func (t *turn) joinStopped() verdict {
 		v.why = "the learner cannot continue: " + t.Process.Detail
 		v.commands = append(v.commands, SetAsideData{Why: "learner could not continue"})
 	default:
-		v.why = "etcd ended before the member became a voter"
+		v.why = "etcd exited before the member became a voter"
 		if t.Process.Exits > 1 {
-			v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row before it became a voter: %s", t.Process.Exits, t.Process.Detail))
+			v.report(EtcdCrashLoop, fmt.Sprintf("etcd exited %d times in a row before it became a voter: %s", t.Process.Exits, t.Process.Detail))
 		}
 		if t.startDue() {
 			v.commands = append(v.commands, t.restartCommand())

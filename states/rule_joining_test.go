@@ -90,7 +90,7 @@ func TestJoin_ReportsRepeatedExits(t *testing.T) {
 	}{{"1", 0, false}, {"2", 0, true}, {"3", 0, true}, {"3", time.Hour, true}} {
 		got := joiner(t, "join held", "join added i-d", "process ended refused "+c.times+" times 0s ago: incompatible", "tick "+c.after.String(),
 			"members 7 at 3.7 leader i-a: i-a, i-b, i-d unstarted learner").decide(t)
-		want := Report{Code: EtcdCrashLoop, Text: "etcd ended " + c.times + " times in a row: incompatible"}
+		want := Report{Code: EtcdCrashLoop, Text: "etcd exited " + c.times + " times in a row: incompatible"}
 		if slices.Contains(got.Reports, want) != c.want || len(got.Reports) > 1 {
 			t.Errorf("exited %s times, %v ago: reports %q (%s)", c.times, c.after, got.Reports, got.Why)
 		}

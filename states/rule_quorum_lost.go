@@ -112,9 +112,9 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 		return "quorum lost during a migration, so no automatic recovery: start the failed members; if they are lost, keep either the old machines or the group: " +
 			"docs/migrate.md#if-the-quorum-is-lost", Remedy{Action: CheckOthers}
 	case next.willAct:
-		return "quorum lost for good, too many members are terminated: " + who + "; " + next.text, remedy
+		return "quorum permanently lost, too many members are terminated: " + who + "; " + next.text, remedy
 	case t.quorumTerminated():
-		return "quorum lost for good, too many members are terminated: " + who + "; " + next.text + "; run etcd-appliance recover", remedy
+		return "quorum permanently lost, too many members are terminated: " + who + "; " + next.text + "; run etcd-appliance recover", remedy
 	}
 	return "quorum lost: " + who + "; " + next.text + "; start the other members, or run etcd-appliance recover if they are lost", remedy
 }

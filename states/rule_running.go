@@ -28,7 +28,7 @@ func (t *turn) run() verdict {
 		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast
 		t.lookForOthers(&v)
 		if t.Process.Exits >= failedStarts && t.Now.Sub(t.Process.Started) < reportAfter { // else no report would stand between two exits
-			v.report(EtcdCrashLoop, fmt.Sprintf("etcd ended %d times in a row, and does not answer yet", t.Process.Exits))
+			v.report(EtcdCrashLoop, fmt.Sprintf("etcd exited %d times in a row, and does not answer yet", t.Process.Exits))
 		}
 	case local.Learner:
 		return move(StillLearner, "the member is still a learner")

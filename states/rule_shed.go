@@ -27,7 +27,7 @@ func (t *turn) shedClients(v *verdict) {
 	}
 	shed := t.clientsStuck.hasLasted(s.At, patience)
 	if shed {
-		v.report(MemberIsolated, "this member cannot serve, while others may: resetting the connections of its clients")
+		v.report(MemberIsolated, "this member cannot serve, while others may: disconnecting its clients")
 	}
 	switch {
 	case shed && !t.Shedding:

@@ -26,7 +26,7 @@ func (t *turn) reportSharedZone(v *verdict) {
 	}
 	for i := range voters {
 		if in := &voters[i]; in.AvailabilityZone == zone && in.ID != t.Self.ID { // a follower
-			text := fmt.Sprintf("%d of %d voters are in %s, so the failure of that availability zone would take the quorum", n, len(voters), zone)
+			text := fmt.Sprintf("%d of %d voters are in %s, so the failure of that availability zone would cause a loss of quorum", n, len(voters), zone)
 			v.advise(VotersShareZone, text, Remedy{Replace, in.ID})
 			return
 		}

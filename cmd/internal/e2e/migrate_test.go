@@ -208,7 +208,7 @@ const stackStatus = "etcd-appliance status --stack releaseetcd"
 func (s *site) awaitJoined() {
 	s.t.Helper()
 	s.awaitInService()
-	s.await(stackStatus, 0, `^Migrating\. 2 of 3 instances and 3 external .*alone are a quorum.*migrate finish(?s:.*)old0 +external +follower +healthy`)
+	s.await(stackStatus, 0, `^Migrating\. 2 of 3 instances and 3 external .*alone still form a quorum.*migrate finish(?s:.*)old0 +external +follower +healthy`)
 }
 
 func (s *site) awaitInService() {
@@ -321,7 +321,7 @@ func TestMigrate_Out(t *testing.T) {
 		s.serve(machine + "set -a; . ./etcd.env; exec etcd")
 		s.await("address="+host+"\n"+steps[1], 0, "promoted")
 	}
-	s.await(stackStatus, 1, "to move out, point the clients at it")
+	s.await(stackStatus, 1, "to migrate away from the group, point the clients at it")
 	s.run(strings.TrimSpace(steps[2])+" --observe 2s", 1, "clients may still use the instances")
 	s.point(s.hosts)
 	s.run(steps[2], 0, "The group has left")

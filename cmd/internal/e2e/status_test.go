@@ -42,7 +42,7 @@ func TestStatus_ShowsHealthOfRealCluster(t *testing.T) {
 	if _, err := r.KillEtcd(ctx, follower.ID); err != nil {
 		t.Fatal(err)
 	}
-	eventually(ctx, t, func() error { return checkNotReady(ctx, &follower, "etcd does not run") })
+	eventually(ctx, t, func() error { return checkNotReady(ctx, &follower, "etcd is not running") })
 	eventually(ctx, t, func() error { return checkReady(ctx, &leader) })
 	for _, i := range []*clusterview.Instance{&leader, &follower} {
 		eventually(ctx, t, func() error {

@@ -233,7 +233,7 @@ func (w *walk) loseMajority(ctx context.Context) error {
 	if err := w.destroy(ctx, members[:2]); err != nil {
 		return err
 	}
-	return w.expect(ctx, "", 0, "automatic: the quorum was lost for good", "events", name)
+	return w.expect(ctx, "", 0, "automatic: the quorum was permanently lost", "events", name)
 }
 
 func (w *walk) loseAll(ctx context.Context) error {

@@ -187,7 +187,7 @@ func (a *application) renewsByHand(t *testing.T) {
 	out := a.types(t, "", 1, "user batch expires", "status apps")
 	a.types(t, "", 0, "The cluster warns", regexp.MustCompile("run etcd-appliance (cert .*) in the directory").FindStringSubmatch(out)[1])
 	a.awaitStatus(t, "^Healthy")
-	a.types(t, "", 0, "certs +(batch until .*web until|web until .*batch until)", "status apps")
+	a.types(t, "", 0, "Applications +(batch has a certificate until .*web has|web has a certificate until .*batch has)", "status apps")
 }
 
 func (a *application) isDismissed(t *testing.T) {
@@ -196,5 +196,5 @@ func (a *application) isDismissed(t *testing.T) {
 	a.types(t, "y\n", 0, "Dismissed web", "dismiss web --stack apps")
 	a.onHost(t, "is not admitted.*exit 1", "etcd-appliance cert --no-user --from apps.etcd-apps.internal --authority-key alias/etcd-apps --dir /etc/web")
 	a.types(t, "", 0, "\n3\n", "etcdctl --stack apps --yes get /web/a")
-	a.awaitStatus(t, `(?m)^certs +batch until \S+$`)
+	a.awaitStatus(t, `(?m)^Applications +batch has a certificate until \S+$`)
 }

@@ -77,7 +77,7 @@ func (c *cluster) awaitSignal(t *testing.T) {
 func completes(t *testing.T, c *cluster) {
 	c.awaitSignal(t)
 	c.operate(t, "archive list", 0, "full snapshot")
-	if out := sh(t, c.leader(t), "etcd-appliance status --stack "+c.name+" || true"); !strings.Contains(out, "last decisions") {
+	if out := sh(t, c.leader(t), "etcd-appliance status --stack "+c.name+" || true"); !strings.Contains(out, "Last decisions") {
 		t.Errorf("an instance does not ask its own daemon:\n%s", out)
 	}
 }
@@ -105,7 +105,7 @@ func passes(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 	c.operate(t, "drill --total-loss", 0, `(?m)^terminate all 3.* 0$`, "PASSED")
-	c.operate(t, "status", 0, `^Healthy`, `read from CloudWatch, \d+s old`)
+	c.operate(t, "status", 0, `^Healthy`, `Read from CloudWatch, \d+s old`)
 	c.operate(t, "events", 0, `(?s)started: drill --total-loss, by [^\n]*assumed-role/admin/ada.* remove member.* joined as voter.*`+
 		`TOTAL LOSS.* restore the data[^\n]*automatic.* leads cluster.* ended: drill`)
 	put(t, c.client(t), "kept", c.name)

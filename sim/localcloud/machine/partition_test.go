@@ -39,7 +39,7 @@ func shedsClients(t *testing.T, c *cluster) {
 		_, err = connection.Read([]byte{0})
 	}
 	if !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("the connection is not reset: %v\n%s", err, sh(t, m, "journalctl --no-pager -u etcd-appliance | grep 'shed clients'"))
+		t.Errorf("the connection is not reset: %v\n%s", err, sh(t, m, "journalctl --no-pager -u etcd-appliance | grep 'disconnect the clients'"))
 	}
 }
 

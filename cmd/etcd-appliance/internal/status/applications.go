@@ -81,7 +81,7 @@ func (v *Survey) IsWhole() bool {
 func (v *Survey) applicationsLine() string {
 	var list []string
 	for _, c := range v.newestReady().ClientCertificates {
-		list = append(list, c.User+" until "+c.NotAfter.UTC().Format(time.DateOnly))
+		list = append(list, c.User+" has a certificate until "+c.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if len(list) == mostIssued {
 		list = append(list, "...")

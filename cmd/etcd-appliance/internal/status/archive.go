@@ -92,16 +92,16 @@ func (v *Survey) restorable(now time.Time) string {
 	var parts []string
 	switch {
 	case a.Complete != nil:
-		parts = append(parts, fmt.Sprintf("can be restored %sup to %s ago, revision %d", from, now.Sub(*a.Complete).Round(time.Second), a.Revision))
+		parts = append(parts, fmt.Sprintf("can be restored %sup to %s ago (revision %d)", from, now.Sub(*a.Complete).Round(time.Second), a.Revision))
 	case v.lastArchive != nil:
-		parts = append(parts, fmt.Sprintf("can be restored %sat least up to %s UTC, revision %d", from, v.lastArchive.Complete.UTC().Format(time.DateTime), v.lastArchive.Revision))
+		parts = append(parts, fmt.Sprintf("can be restored %sat least up to %s UTC (revision %d)", from, v.lastArchive.Complete.UTC().Format(time.DateTime), v.lastArchive.Revision))
 	case last != nil: // the leader's daemon does not answer, or does not know yet
-		parts = append(parts, fmt.Sprintf("can be restored %sat least up to %s UTC, revision %d", from, last.Received.Format(time.DateTime), last.Revision))
+		parts = append(parts, fmt.Sprintf("can be restored %sat least up to %s UTC (revision %d)", from, last.Received.Format(time.DateTime), last.Revision))
 	case v.archive() != nil && a.Error == "":
-		return "in preparation"
+		return "starting; no recovery point is known yet"
 	}
 	if a.Error != "" {
-		parts = append(parts, "falls behind: "+a.Error)
+		parts = append(parts, "NOT UP TO DATE: "+a.Error)
 	}
 	return strings.Join(parts, "; ")
 }
@@ -112,7 +112,7 @@ func (v *Survey) verified(now time.Time) string {
 	case last == nil:
 		return ""
 	case last.Damage != "":
-		return "DAMAGED " + ago(now, last.Time) + " ago"
+		return "found DAMAGED " + ago(now, last.Time) + " ago"
 	default:
 		return "verified " + ago(now, last.Time) + " ago"
 	}

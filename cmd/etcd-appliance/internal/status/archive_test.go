@@ -16,16 +16,16 @@ func TestArchive_IsShownOnlyByTheLeader(t *testing.T) {
 	}{
 		{states.Archive{}, states.LeadingHousekeeping, ""},
 		{states.Archive{Configured: true, Running: true}, states.Running, ""},
-		{states.Archive{Configured: true, Running: true}, states.LeadingHousekeeping, "in preparation"},
-		{states.Archive{Configured: true, Running: true, Revision: 7, Complete: noon.Add(-4 * time.Second)}, states.LeadingHousekeeping, "can be restored up to 4s ago, revision 7"},
-		{states.Archive{Configured: true, Running: true, Revision: 7, Complete: noon, Error: "AccessDenied"}, states.LeadingHousekeeping, "can be restored up to 0s ago, revision 7; falls behind: AccessDenied"},
-		{states.Archive{Configured: true, Running: true, Error: "AccessDenied"}, states.LeadingHousekeeping, "falls behind: AccessDenied"},
+		{states.Archive{Configured: true, Running: true}, states.LeadingHousekeeping, "starting; no recovery point is known yet"},
+		{states.Archive{Configured: true, Running: true, Revision: 7, Complete: noon.Add(-4 * time.Second)}, states.LeadingHousekeeping, "can be restored up to 4s ago (revision 7)"},
+		{states.Archive{Configured: true, Running: true, Revision: 7, Complete: noon, Error: "AccessDenied"}, states.LeadingHousekeeping, "can be restored up to 0s ago (revision 7); NOT UP TO DATE: AccessDenied"},
+		{states.Archive{Configured: true, Running: true, Error: "AccessDenied"}, states.LeadingHousekeeping, "NOT UP TO DATE: AccessDenied"},
 	} {
 		s := &Snapshot{Facts: states.Observation{Archive: c.archive}, Decision: states.Decision{To: c.to}}
 		v := Survey{Here: Status{Archive: s.archive()}}
 		text := ""
 		for line := range strings.Lines(v.Screen(noon)) {
-			if rest, found := strings.CutPrefix(line, "S3     "); found {
+			if rest, found := strings.CutPrefix(line, "Archive       "); found {
 				text = strings.TrimSpace(rest)
 			}
 		}
@@ -49,9 +49,9 @@ func TestArchive_ShowsTheNewestVerification(t *testing.T) {
 	const known = "can be restored from 2025-12-25 12:00:00 UTC at least up to 2026-01-01 "
 	for want, v := range map[string]Survey{ // in any order: they are independent
 		"": {},
-		known + "05:00:00 UTC, revision 7; verified 7h0m ago":                                  {Here: old},
-		"can be restored at least up to 2026-01-01 11:00:00 UTC, revision 7; DAMAGED 1h0m ago": {Here: old, Others: []Agent{{Status: &damaged}}}, // some moments may be wrong
-		known + "05:00:00 UTC, revision 7; falls behind: timeout; verified 7h0m ago":           {Here: newLeader},
+		known + "05:00:00 UTC (revision 7); verified 7h0m ago":                                        {Here: old},
+		"can be restored at least up to 2026-01-01 11:00:00 UTC (revision 7); found DAMAGED 1h0m ago": {Here: old, Others: []Agent{{Status: &damaged}}}, // some moments may be wrong
+		known + "05:00:00 UTC (revision 7); NOT UP TO DATE: timeout; verified 7h0m ago":               {Here: newLeader},
 	} {
 		if got := v.archiveLine(noon); got != want {
 			t.Errorf("%q, want %q", got, want)

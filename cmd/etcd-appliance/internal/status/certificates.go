@@ -69,7 +69,7 @@ func grade(now time.Time, c Certificate) Grade {
 // term says how long a certificate is still valid.
 func term(now time.Time, c Certificate) string {
 	if c.Left(now) <= 0 {
-		return "EXPIRED for " + ago(now, c.NotAfter)
+		return "EXPIRED " + ago(now, c.NotAfter) + " ago"
 	}
 	return "expires in " + ago(c.NotAfter, now)
 }

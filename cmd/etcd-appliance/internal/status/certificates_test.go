@@ -35,7 +35,7 @@ func TestSurvey_ShowsExpiringCertificatesOfAllInstances(t *testing.T) {
 	}{
 		{-11, nil, nil},
 		{0, []string{"trusted-ca-file /etc/etcd/ca.pem (CN=authority) expires in 20d0h"}, []string{"has a certificate that expires soon: CN=authority in /etc/etcd/ca.pem"}},
-		{20, []string{"trusted-ca-file /etc/etcd/ca.pem (CN=authority) EXPIRED for 5s"}, []string{"has an expired certificate: CN=authority in /etc/etcd/ca.pem"}},
+		{20, []string{"trusted-ca-file /etc/etcd/ca.pem (CN=authority) EXPIRED 5s ago"}, []string{"has an expired certificate: CN=authority in /etc/etcd/ca.pem"}},
 	} {
 		at := noon.AddDate(0, 0, c.days)
 		if c.days > 0 {

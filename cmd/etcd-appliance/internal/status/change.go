@@ -63,7 +63,7 @@ func (v *Survey) IsWorking() bool {
 // change returns what is in progress, or nil.
 func (v *Survey) change() *Change {
 	if on := v.clients().Restorer; on != "" {
-		return &Change{Kind: Restore, Progress: on + " restores the cluster."}
+		return &Change{Kind: Restore, Progress: on + " is restoring the cluster."}
 	}
 	c := &Change{}
 	if r := v.rollout(); r != nil {
@@ -97,7 +97,7 @@ func (v *Survey) change() *Change {
 	default:
 		return nil
 	}
-	c.Progress = cmp.Or(strings.TrimSpace(strings.Join(append(steps, upgrade), " ")), "AWS prepares the next step.")
+	c.Progress = cmp.Or(strings.TrimSpace(strings.Join(append(steps, upgrade), " ")), "AWS is preparing the next step.")
 	return c
 }
 

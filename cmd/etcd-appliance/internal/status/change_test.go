@@ -169,9 +169,9 @@ func TestRemote_TellsWorkFromTrouble(t *testing.T) {
 			s.loseQuorum()
 			s.sentAgo("i-a", 10*time.Second).Cluster.Members[1].Health = states.No
 		}, Warn, false, `^Degraded. 2 of 3`},
-		"after a recovery": {(*scene).recover, Warn, false, "^Degraded.*! [^\n]*i-b is in service.*! [^\n]*i-c is in service.*Run `etcd-appliance replace i-b`.*i-b [^\n]*NO MEMBER.*i-c [^\n]*NO MEMBER"},
+		"after a recovery": {(*scene).recover, Warn, false, "^Degraded.*! [^\n]*i-b is in service.*! [^\n]*i-c is in service.*Run `etcd-appliance replace i-b`.*i-b [^\n]*NOT A MEMBER.*i-c [^\n]*NOT A MEMBER"},
 		"its dead have sent a status a minute ago": {func(s *scene) { s.recover(); s.sentAgo("i-b", time.Minute); s.sentAgo("i-c", time.Minute) },
-			Warn, false, `^Degraded[^!]*! i-b is in service, but is no member\n +! i-c is in service, but is no member\n`},
+			Warn, false, `^Degraded[^!]*! i-b is in service, but is not a member\n +! i-c is in service, but is not a member\n`},
 		"the first is being replaced": {func(s *scene) {
 			s.recover()
 			s.reports["i-a"] = []states.Report{states.Unreachable("i-b"), states.Unreachable("i-c")}

@@ -127,11 +127,11 @@ func (v *Survey) outage(c *Clients) Verdict {
 	case c.Served.Is == states.Unknown && !v.advises(report, states.Wait):
 		return Verdict{
 			Grade: Bad, Title: "Cluster unreachable", Report: states.QuorumLost,
-			Cause: "This instance reaches no member that serves, and cannot know whether clients do. " +
+			Cause: "This instance cannot reach a working member, and cannot tell whether clients can. " +
 				"Check the other members from another machine, and do not terminate an instance.",
 		}
 	case isReported:
 		return reported(Bad, report)
 	}
-	return reported(Bad, states.Report{Code: states.QuorumLost, Text: "clients cannot write, because too few members answer: do not terminate an instance"})
+	return reported(Bad, states.Report{Code: states.QuorumLost, Text: "clients cannot write, because too few members respond: do not terminate an instance"})
 }

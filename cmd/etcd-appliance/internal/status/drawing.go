@@ -47,17 +47,17 @@ func picture() string {
 		events[edgeID(e)] = append(events[edgeID(e)], string(e.On))
 	}
 	leaving := strings.Join(slices.Compact(events[toLeaving]), ", ")
-	arrow(toLeaving, "M195,338 V389", "any state to Leaving: "+leaving)
+	arrow(toLeaving, "M195,338 V389", "any state to "+states.Leaving.Activity()+": "+leaving)
 	fmt.Fprintf(&b, "<text class=\"word\" x=\"204\" y=\"368\">%s</text>\n", leaving)
 	for _, e := range table {
 		if on := events[edgeID(e)]; e.To != states.Leaving && on[0] == string(e.On) { // one arrow for each pair of states
-			arrow(edgeID(e), route([2]states.State{e.From, e.To}), fmt.Sprintf("%s to %s: %s", e.From, e.To, strings.Join(on, ", ")))
+			arrow(edgeID(e), route([2]states.State{e.From, e.To}), fmt.Sprintf("%s to %s: %s", e.From.Activity(), e.To.Activity(), strings.Join(on, ", ")))
 		}
 	}
 	for _, s := range states.States() {
 		p := places[s]
-		fmt.Fprintf(&b, "<g class=\"box\" data-state=\"%s\"><rect x=\"%g\" y=\"%g\" width=\"%d\" height=\"%d\" rx=\"8\"/><text x=\"%g\" y=\"%g\" dy=\".35em\">%[1]s</text></g>\n",
-			s, p.X-boxWidth/2, p.Y-boxHeight/2, boxWidth, boxHeight, p.X, p.Y)
+		fmt.Fprintf(&b, "<g class=\"box\" data-state=\"%s\"><rect x=\"%g\" y=\"%g\" width=\"%d\" height=\"%d\" rx=\"8\"/><text x=\"%g\" y=\"%g\" dy=\".35em\">%s</text></g>\n",
+			s, p.X-boxWidth/2, p.Y-boxHeight/2, boxWidth, boxHeight, p.X, p.Y, s.Activity())
 	}
 	return b.String()
 }

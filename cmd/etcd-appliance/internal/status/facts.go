@@ -100,7 +100,7 @@ func (v *Survey) rows(now time.Time) []row {
 		if r.Health, r.Grade = v.step(in.ID), Busy; v.migrating() > 0 {
 			r.Health = cmp.Or(r.Health, "waiting")
 		} else if r.Health == "" {
-			r.Health, r.Grade = "NO MEMBER", Bad
+			r.Health, r.Grade = "NOT A MEMBER", Bad
 		}
 		rows = append(rows, r)
 	}
@@ -116,7 +116,7 @@ func (v *Survey) rows(now time.Time) []row {
 func unlisted(s *Status, here bool) row {
 	r := row{
 		Name: cmp.Or(s.Instance, "this instance"), Here: here, Zone: s.Zone, Role: "new",
-		Health: strings.ToLower(string(s.State)), Grade: Busy, Etcd: cmp.Or(s.Etcd.Running, "-"), Lag: "-", Address: s.Address,
+		Health: s.State.Activity(), Grade: Busy, Etcd: cmp.Or(s.Etcd.Running, "-"), Lag: "-", Address: s.Address,
 	}
 	if s.State == states.Running {
 		r.Role, r.Health, r.Grade = "member", "not ready", Bad
@@ -177,16 +177,16 @@ func (v *Survey) sections(now time.Time) []viewSection {
 	sections := []viewSection{
 		{"Connect", v.connect()},
 		{"Archive", v.archived(now)},
-		{"Data on this instance", h.space(now)},
+		{"Storage on this instance", h.space(now)},
 		{"Cluster", []viewFact{
-			{Name: "group", Text: v.groupLine(now)}, {Name: "etcd", Text: etcdLine(&h.Etcd)}, {Name: "upgrade lock", Text: lockLine(v.Upgrade(), now)}, {Name: "ID", Text: h.Members.ID},
+			{Name: "group", Text: v.groupLine(now)}, {Name: "etcd", Text: etcdLine(&h.Etcd)}, {Name: "upgrade lock", Text: lockLine(v.Upgrade(), now)}, {Name: "cluster ID", Text: h.Members.ID},
 		}},
 	}
 	if len(h.Certificates) > 0 {
 		sections = append(sections, viewSection{"Certificates of this instance", certificateFacts(h.Certificates, now)})
 	}
 	return append(sections, viewSection{"Daemon of this instance", []viewFact{
-		{Name: "state", Text: string(h.State) + " for " + ago(now, h.Since) + ": " + h.Why}, {Name: "busy", Text: strings.Join(h.Busy, ", ")}, {Name: "version", Text: h.Daemon},
+		{Name: "state", Text: h.activity(now)}, {Name: "working on", Text: strings.Join(h.Busy, ", ")}, {Name: "version", Text: h.Daemon},
 	}})
 }
 
@@ -211,14 +211,14 @@ func (v *Survey) connect() []viewFact {
 }
 
 func (v *Survey) archived(now time.Time) []viewFact {
-	restorable, verified := viewFact{Name: "restore", Text: v.restorable(now)}, viewFact{Name: "check", Text: v.verified(now)}
+	restorable, verified := viewFact{Name: "restore", Text: v.restorable(now)}, viewFact{Name: "verification", Text: v.verified(now)}
 	switch {
 	case !v.Here.Archived:
 		return []viewFact{{Name: "restore", Text: "off: if all members are lost, their data is lost (--archive)"}}
 	case restorable.Text == "":
 		restorable.Text = "not known on this instance yet"
 	case v.archive() == nil:
-		restorable.Text += ". Newer changes are known to the daemon of the leader, which does not answer here"
+		restorable.Text += ". Only the leader's daemon knows about newer changes, and it does not respond to this instance"
 	}
 	return []viewFact{restorable, verified}
 }
@@ -248,5 +248,5 @@ func certificateFacts(list []Certificate, now time.Time) (facts []viewFact) {
 		return facts
 	}
 	first := slices.MinFunc(list, func(a, b Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-	return []viewFact{{Name: "all valid", Text: "the first " + term(now, first)}}
+	return []viewFact{{Name: "all valid", Text: "the next one " + term(now, first)}}
 }

@@ -75,7 +75,7 @@ func (v *Survey) wantedInstances(desired int) int {
 // judgeMigration names a setting that is left over, if it does harm.
 func (v *Survey) judgeMigration() {
 	if m := v.Here.Migration; m != nil && m.Behaviour == nil && len(v.Members) > 0 && v.migrating() == 0 {
-		v.bad("the cluster has no external members, and with this daemon --join prevents an automatic restore: remove the setting")
+		v.bad("the cluster has no external members, and with this version of the daemon, --join prevents an automatic restore: remove the setting")
 	}
 }
 
@@ -90,16 +90,16 @@ func (v *Survey) migrationNotice() string {
 // migrationVerdict names the next step of a migration whose members are healthy.
 func (v *Survey) migrationVerdict(c count) Verdict {
 	external := v.migrating()
-	quorum := "The old members alone are a quorum."
+	quorum := "The old members alone still form a quorum."
 	if external < states.Quorum(c.voters) {
-		quorum = "The quorum depends on the group."
+		quorum = "The quorum now depends on the new instances."
 	}
 	next := "Next: point the clients at the group, then run etcd-appliance migrate finish."
 	switch {
 	case c.voters < c.wanted:
 		next = "Next: wait for the other instances to join."
 	case c.voters == external:
-		next = "Next: run etcd-appliance migrate commit, because no instance can vote beside a single old member before that."
+		next = "Next: run etcd-appliance migrate commit, because new instances cannot become voters beside a single old member until then."
 	}
 	g, _ := v.group()
 	cause := fmt.Sprintf("%d of %d instances and %d external members are healthy voters. %s %s", c.voters-external, g.Desired, external, quorum, next)

@@ -67,7 +67,9 @@ type viewProblem struct {
 
 type viewDecision struct {
 	LoggedDecision
-	Ago string `json:"ago"`
+	Ago      string `json:"ago"`
+	Activity string `json:"activity"` // the state in words
+	Reason   string `json:"reason"`
 }
 
 // view returns what the page shows to a browser that has found this daemon at a host.
@@ -82,14 +84,14 @@ func (b *Board) view(ctx context.Context, s *Snapshot, host string) view {
 	v.link(seen, host, b.Port)
 	_, v.Stalled = s.Alive(now)
 	for _, d := range here.Decisions {
-		v.Decisions = append(v.Decisions, viewDecision{d, ago(now, d.At)})
+		v.Decisions = append(v.Decisions, viewDecision{d, ago(now, d.At), d.To.Activity(), reason(d.Why)})
 		if v.Change != "" || len(d.Edges) == 0 {
 			continue
 		}
 		v.Change = "last transition " + ago(now, d.At) + " ago:"
 		for _, e := range d.Edges {
 			v.Edges = append(v.Edges, edgeID(e))
-			v.Change += fmt.Sprintf(" %s → %s (%s)", e.From, e.To, e.On)
+			v.Change += fmt.Sprintf(" %s → %s (%s)", e.From.Activity(), e.To.Activity(), e.On)
 		}
 	}
 	return v

@@ -42,7 +42,7 @@ func TestPicture_ShowsAllStatesAndEdges(t *testing.T) {
 		titles[m[1]] = m[2]
 	}
 	for _, e := range table {
-		if title := titles[edgeID(e)]; e.To != states.Leaving && !strings.HasPrefix(title, fmt.Sprintf("%s to %s: ", e.From, e.To)) || !strings.Contains(title, string(e.On)) {
+		if title := titles[edgeID(e)]; e.To != states.Leaving && !strings.HasPrefix(title, fmt.Sprintf("%s to %s: ", e.From.Activity(), e.To.Activity())) || !strings.Contains(title, string(e.On)) {
 			t.Errorf("%v is not drawn", e)
 		}
 	}
@@ -128,8 +128,8 @@ func TestPage_RunsItsScript(t *testing.T) {
 	body := dom(t, board())
 	for _, want := range []string{
 		"<title>Member unknown · releaseetcd</title>", `<h1><span class="name">releaseetcd</span>Member unknown</h1><p>i-d is not in the group.</p>`,
-		"find its ID with <code>etcd-appliance etcdctl --stack releaseetcd member list</code>", "leader: cluster is healthy", "i-b", "eu-central-1c", "<b>this instance</b>", "3.7.3",
-		"! member_unknown: i-d is not in the group", "record that this member is a voter",
+		"find its ID with <code>etcd-appliance etcdctl --stack releaseetcd member list</code>", "<b>leading</b>: cluster is healthy", "i-b", "eu-central-1c", "<b>this instance</b>", "3.7.3",
+		"! member_unknown: i-d is not in the group", "note on disk that this member is a voter",
 		`class="box current" data-state="LeadingHousekeeping"`, `class="way taken" data-edge="Running LeadingHousekeeping"`,
 		`<code>http://10.0.0.1:2379,<wbr>http://10.0.0.2:2379,<wbr>http://10.0.0.3:2379<wbr></code><button data-copy="">`, "<code>releaseetcd.<wbr>example.<wbr>org", `<b class="warn">expires in 19d23h</b>`, "last transition 0s ago",
 	} {
@@ -141,7 +141,7 @@ func TestPage_RunsItsScript(t *testing.T) {
 
 func TestPage_SaysThatTheDaemonDoesNotAnswer(t *testing.T) {
 	body := dom(t, newBoard()) // before the first turn
-	if want := `role="alert"><b>the control loop has not completed a turn yet.</b>`; !strings.Contains(body, want) || !strings.Contains(body, "<title>No answer") {
+	if want := `role="alert"><b>the daemon is still starting.</b>`; !strings.Contains(body, want) || !strings.Contains(body, "<title>No response") {
 		t.Errorf("does not show %q", want)
 	}
 }
@@ -170,7 +170,7 @@ func TestView_HasStateMembersAndFacts(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"leader: cluster is healthy", "i-b", "eu-central-1c", "3.7.3", "record that this member is a voter", "verified 3h0m ago", "can be restored from 2025-12-25",
+		"leader: cluster is healthy", "i-b", "eu-central-1c", "3.7.3", "note on disk that this member is a voter", "verified 3h0m ago", "can be restored from 2025-12-25",
 		"releaseetcd.example.org", "not ready", "server.pem", `"mark":"expires in 19d23h","grade":"warn"`, "leads cluster",
 	} {
 		if has := strings.Contains(text, want); has != (want != "not ready" && want != "server.pem") { // that certificate needs no operator

@@ -49,7 +49,7 @@ func (v *Survey) judge() {
 		v.bad("an upgrade is halted: %s", h.Why)
 	}
 	if d := v.dns(); d.Drift.Is == states.Yes {
-		v.during(v.Change != nil, false, "DNS is out of date: record sets to update: %d", len(d.Wrong))
+		v.during(v.Change != nil, false, "DNS is out of date (record sets to update: %d)", len(d.Wrong))
 	}
 	v.judgeSilence()
 	// Whatever the verdict warns of is a problem, so that the exit code agrees with it.
@@ -158,7 +158,7 @@ func (v *Survey) judgeNonMembers() {
 		case slices.Contains(v.unheard, in.ID): // earlier releases do not report it
 			v.add(problem{Report: states.Unreachable(in.ID)})
 		default:
-			v.badMembers(false, "%s is in service, but is no member", in.ID)
+			v.badMembers(false, "%s is in service, but is not a member", in.ID)
 		}
 	}
 }
@@ -203,14 +203,14 @@ func (v *Survey) judgeSize() {
 			continue
 		}
 		if !states.IsInstanceID(name) {
-			v.badMembers(false, "%s is a member outside the group, which wants %d instances: to move out, point the clients at it and run "+
+			v.badMembers(false, "%s is a member outside the group, whose desired capacity is %d: to migrate away from the group, point the clients at it and run "+
 				"etcd-appliance migrate leave; otherwise remove it with etcdctl member remove once no client uses it", name, g.Desired)
 			continue
 		}
-		v.badMembers(false, "%s is a member, but not in service in the group, which wants %d instances: return it to the group, or terminate it while the others are healthy", name, g.Desired)
+		v.badMembers(false, "%s is a member, but not in service in the group, whose desired capacity is %d: return it to the group, or terminate it while the others are healthy", name, g.Desired)
 	}
 	if len(outside) == 0 {
-		v.during(v.explainsSize(g), false, "the cluster has %s, and the group wants %d instances", cli.Plural(voters, "voter", "voters"), g.Desired)
+		v.during(v.explainsSize(g), false, "the cluster has %s, but the group's desired capacity is %d", cli.Plural(voters, "voter", "voters"), g.Desired)
 	}
 }
 

@@ -20,11 +20,11 @@ func (s *Snapshot) Ready(now time.Time) (ready bool, why string) {
 	case f.Process.Running == states.Unknown:
 		return false, "the state of etcd is not known yet"
 	case f.Process.Running != states.Yes:
-		return false, "etcd does not run" + after(f.Process.Detail)
+		return false, "etcd is not running" + after(f.Process.Detail)
 	case local.Protected:
-		return false, "etcd requires a user, which this daemon does not have"
+		return false, "etcd has authentication enabled, and this daemon has no user"
 	case local.Answers != states.Yes:
-		return false, "etcd is running but does not answer"
+		return false, "etcd is running but does not respond"
 	case local.Learner:
 		return false, "the member is still a learner"
 	case local.Leader == 0: // also until it has answered a linearizable read, and after 10 s without one (effects probeServer)
@@ -32,9 +32,9 @@ func (s *Snapshot) Ready(now time.Time) (ready bool, why string) {
 	case local.Alarm != "":
 		return false, alarmed(local.Alarm)
 	case c.Known != states.Yes:
-		return false, "no quorum answers"
+		return false, "the member cannot reach a quorum"
 	case f.Now.Sub(c.At) > freshRead:
-		return false, fmt.Sprintf("no quorum has answered for %s", f.Now.Sub(c.At).Round(time.Second))
+		return false, fmt.Sprintf("the member has not reached a quorum for %s", f.Now.Sub(c.At).Round(time.Second))
 	}
 	return true, ""
 }
@@ -43,10 +43,10 @@ func (s *Snapshot) Ready(now time.Time) (ready bool, why string) {
 func (s *Snapshot) Alive(now time.Time) (alive bool, why string) {
 	const patience = 15 * time.Second
 	if s == nil {
-		return false, "the control loop has not completed a turn yet"
+		return false, "the daemon is still starting"
 	}
 	if rested := now.Sub(s.Ended); rested > patience {
-		return false, fmt.Sprintf("the control loop is stalled: no turn for %s", rested.Round(time.Second))
+		return false, fmt.Sprintf("the daemon is stalled: it has made no progress for %s", rested.Round(time.Second))
 	}
 	return true, ""
 }

@@ -75,9 +75,9 @@ func (v *Survey) judgeOutdated(last *Status) {
 	}
 	v.Verdict = Verdict{
 		Grade: Bad, Title: "No current status",
-		Cause: "The instances are gone, their daemons are down, or they cannot reach CloudWatch. etcd-appliance events shows what happened last.",
+		Cause: "The instances are gone, their daemons are down, or they cannot reach CloudWatch. To see what happened last, run etcd-appliance events.",
 	}
-	v.Problems = []string{"no running instance sends its status; the one below is " + ago(v.At, last.At) + " old"}
+	v.Problems = []string{"no running instance sends its status; the status below is " + ago(v.At, last.At) + " old"}
 	for _, instance := range v.silentMembers() {
 		report := states.Silence(instance)
 		v.Problems = append(v.Problems, report.String())

@@ -44,58 +44,80 @@ func (v *Survey) Screen(now time.Time) string {
 	}
 	b.WriteString("\n")
 	if v.Remote {
-		line("read from CloudWatch, %s old", ago(now, h.At))
+		line("Read from CloudWatch, %s old", ago(now, h.At))
 	}
-	line("cluster %s, seen from %s %s%s", h.Cluster, h.Instance, h.Address, parenthesis(h.Zone))
-	line("%s for %s: %s", h.State, ago(now, h.Since), h.Why)
+	line("Cluster %s, seen from %s %s%s", h.Cluster, h.Instance, h.Address, parenthesis(h.Zone))
+	line("Its daemon has been %s", h.activity(now))
 	b.WriteString("\n")
 	v.table(&b, now)
 	b.WriteString("\n")
-	line("group  %s", v.groupLine(now))
-	line("etcd   %s", etcdLine(&h.Etcd))
-	line("space  %s", spaceLine(h, now))
-	title := "speed"
-	for i := range v.Members {
-		if r := v.Members[i].row(now); r.Speed != "" {
-			line("%-5s  %s: %s", title, r.Name, r.Speed)
-			title = ""
+	for _, f := range v.facts(now) {
+		if f.Text != "" {
+			line("%-12s  %s", f.Name, f.Text)
 		}
-	}
-	line("lock   %s", lockLine(v.Upgrade(), now))
-	line("DNS    %s", dnsLine(v.dns()))
-	if a := v.archiveLine(now); a != "" {
-		line("S3     %s", a)
-	}
-	for _, c := range v.expiring(now) {
-		line("TLS    %s", c)
-	}
-	if text := v.applicationsLine(); text != "" {
-		line("certs  %s", text)
-	}
-	if len(h.Busy) > 0 {
-		line("busy   %s", strings.Join(h.Busy, "; "))
 	}
 	for _, a := range v.Others {
 		terminated := slices.ContainsFunc(v.Members, func(m Member) bool { return m.Address == a.Address && m.Ended })
 		if a.Status == nil && !terminated {
-			line("daemon of %s does not answer (by default a daemon listens on loopback only: see --status-address)", cmp.Or(a.Instance, a.Address))
+			line("The daemon of %s does not respond (by default a daemon listens on loopback only: see --status-address)", cmp.Or(a.Instance, a.Address))
 		}
 	}
 	if len(h.Decisions) > 0 {
-		b.WriteString("\nlast decisions\n")
+		b.WriteString("\nLast decisions of the daemon, newest first:\n")
 	}
 	for i := range h.Decisions[:min(shown, len(h.Decisions))] {
 		d := &h.Decisions[i]
-		line("  %6s  %s%s: %s", ago(now, d.At), from(d), d.To, d.Why)
+		line("%6s ago  %s: %s", ago(now, d.At), d.To.Activity(), reason(d.Why))
 		for _, c := range d.Commands {
 			if letters := []rune(c); len(letters) > commandWidth {
 				c = string(letters[:commandWidth]) + "..."
 			}
-			line("          > %s", c)
+			line("            > %s", c)
 		}
 	}
 	return b.String()
 }
+
+// facts returns the lines below the table. Those without a text are not shown.
+func (v *Survey) facts(now time.Time) []viewFact {
+	h := &v.Here
+	var facts []viewFact
+	add := func(name string, texts ...string) {
+		for _, text := range texts {
+			facts, name = append(facts, viewFact{Name: name, Text: text}), ""
+		}
+	}
+	add("Group", v.groupLine(now))
+	add("etcd", etcdLine(&h.Etcd))
+	if d := h.Database; d != nil {
+		add("Database", d.String()+parenthesis(d.Mark())+d.upkeep(now))
+	}
+	if d := h.Disk; d != nil {
+		add("Disk", d.String()+parenthesis(d.Mark()))
+	}
+	var speeds []string
+	for i := range v.Members {
+		if r := v.Members[i].row(now); r.Speed != "" {
+			speeds = append(speeds, r.Name+": "+r.Speed)
+		}
+	}
+	add("Latency", speeds...)
+	add("Upgrade lock", lockLine(v.Upgrade(), now))
+	add("DNS", dnsLine(v.dns()))
+	add("Archive", v.archiveLine(now))
+	add("Certificates", v.expiring(now)...)
+	add("Applications", v.applicationsLine())
+	add("Working on", strings.Join(h.Busy, "; "))
+	return facts
+}
+
+// activity returns what the daemon is doing, for how long, and why.
+func (s *Status) activity(now time.Time) string {
+	return s.State.Activity() + " for " + ago(now, s.Since) + ": " + reason(s.Why)
+}
+
+// reason returns a reason as it is shown beside a state, which says already that the member leads.
+func reason(why string) string { return strings.TrimPrefix(why, "leader: ") }
 
 func (v *Survey) table(b *strings.Builder, now time.Time) {
 	var rows strings.Builder
@@ -123,14 +145,14 @@ func (v *Survey) table(b *strings.Builder, now time.Time) {
 func (v *Survey) groupLine(now time.Time) string {
 	g, current := v.group()
 	if g.Known.Is != states.Yes {
-		return "not known"
+		return "unknown"
 	}
 	line := fmt.Sprintf("%d of %d instances", g.size(), g.Desired)
 	if !current && g.At != nil {
 		line += " " + ago(now, *g.At) + " ago"
 	}
 	if len(g.Silent) > 0 {
-		line += "; AWS does not answer in " + strings.Join(g.Silent, ", ")
+		line += "; AWS does not respond in " + strings.Join(g.Silent, ", ")
 	}
 	return line
 }
@@ -146,17 +168,18 @@ func (g *Group) size() (n int) {
 }
 
 func etcdLine(e *Etcd) string {
-	s := cmp.Or(e.Running, "not running") + " here"
+	s := cmp.Or(e.Running, "not running") + " on this instance"
 	if e.Changing {
-		s += ", wanted: " + e.Wanted
+		s += ", configured: " + e.Wanted
 	}
-	return s + "; installed: " + strings.Join(e.Installed, " ")
+	return s + "; installed: " + strings.Join(e.Installed, ", ")
 }
 
+// lockLine is empty unless the lock is held, or an upgrade is halted.
 func lockLine(u *Upgrade, now time.Time) string {
 	var parts []string
 	if l := u.Lock; l != nil {
-		held := l.Owner
+		held := "held by " + l.Owner
 		if l.Work != "" { // else it cannot be read
 			held += ", which " + l.Work
 		}
@@ -164,37 +187,27 @@ func lockLine(u *Upgrade, now time.Time) string {
 			held += ", for " + ago(now, *l.Since)
 		}
 		parts = append(parts, held)
-	} else if u.Known.Is == states.Yes {
-		parts = append(parts, "free")
-	} else {
-		parts = append(parts, "not known")
 	}
 	if h := u.Halted; h != nil {
-		parts = append(parts, "HALTED at "+h.Owner+": "+h.Why)
+		parts = append(parts, "upgrade HALTED at "+h.Owner+": "+h.Why)
 	}
 	return strings.Join(parts, "; ")
 }
 
 func dnsLine(d DNS) string {
+	name := strings.TrimSuffix(d.Name, ".")
 	switch {
 	case !d.Configured:
 		return "not configured"
 	case d.Drift.Is == states.No:
-		return d.Name + " is up to date: " + strings.Join(d.Addresses, " ")
+		return name + " is up to date: " + strings.Join(d.Addresses, ", ")
 	case d.Drift.Is == states.Yes:
-		return d.Name + " is OUT OF DATE: " + strings.Join(d.Wrong, ", ")
+		return name + " is OUT OF DATE: " + strings.Join(d.Wrong, ", ")
 	case d.Name == "":
 		return "not read yet"
 	default:
-		return d.Name + ", updated by the leader"
+		return name + ", updated by the leader"
 	}
-}
-
-func from(d *LoggedDecision) string {
-	if d.From == d.To {
-		return ""
-	}
-	return string(d.From) + " -> "
 }
 
 func parenthesis(s string) string {

@@ -19,7 +19,8 @@ var screenshots = flag.String("screenshots", "", "write status.svg and page.png 
 // `make screenshots` runs this test to render the pictures in the docs.
 func TestScreenshots_ShowAHealthyCluster(t *testing.T) {
 	o := leading()
-	o.Speeds[0].RoundTrip = 0 // the leader itself
+	o.Name, o.DNS.Zone, o.DNS.Records[0].Name = "prod", "etcd-prod.internal.", "prod.etcd-prod.internal." // as in the manual
+	o.Speeds[0].RoundTrip = 0                                                                             // the leader itself
 	for i := range o.Cluster.Members {
 		m := &o.Cluster.Members[i]
 		m.ClientURL = "https://" + m.Address + ":2379"

@@ -35,10 +35,10 @@ func TestProbes_FailWithAReason(t *testing.T) {
 		healthz, readyz, details int
 		says                     string // of readyz
 	}{
-		"before the first turn": {newBoard, 503, 503, 503, "has not completed a turn yet"},
+		"before the first turn": {newBoard, 503, 503, 503, "is still starting"},
 		"healthy":               {board, 200, 200, 200, "ok"},
 		"no leader":             {func() *Board { b := newBoard(); b.turn(ill, follows); return b }, 200, 503, 200, "the member has no leader"},
-		"the loop is stalled":   {func() *Board { b := board(); b.Now = late; return b }, 503, 503, 200, "stalled: no turn for 1m0s"},
+		"the loop is stalled":   {func() *Board { b := board(); b.Now = late; return b }, 503, 503, 200, "stalled: it has made no progress for 1m0s"},
 	} {
 		h := c.board().Handler()
 		for path, want := range map[string]int{"/healthz": c.healthz, "/readyz": c.readyz, "/status": c.details, "/view": c.details, "/": 200, "/metrics": 200, "/nothing": 404} {

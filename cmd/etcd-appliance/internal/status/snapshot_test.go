@@ -15,12 +15,12 @@ func TestReady_GivesTheReasonIfNot(t *testing.T) {
 	}{
 		"healthy":                {func(*states.Observation) {}, ""},
 		"etcd not checked yet":   {func(o *states.Observation) { o.Process.Running = states.Unknown }, "not known yet"},
-		"etcd has ended":         {func(o *states.Observation) { o.Process.Running, o.Process.Detail = states.No, "killed" }, "does not run: killed"},
-		"etcd does not answer":   {func(o *states.Observation) { o.Cluster.Local = states.Local{Answers: states.No} }, "does not answer"},
+		"etcd has ended":         {func(o *states.Observation) { o.Process.Running, o.Process.Detail = states.No, "killed" }, "is not running: killed"},
+		"etcd does not answer":   {func(o *states.Observation) { o.Cluster.Local = states.Local{Answers: states.No} }, "does not respond"},
 		"a learner":              {func(o *states.Observation) { o.Cluster.Local.Learner = true }, "learner"},
 		"no leader":              {func(o *states.Observation) { o.Cluster.Local.Leader = 0 }, "no leader"},
 		"an alarm":               {func(o *states.Observation) { o.Cluster.Local.Alarm = "NOSPACE" }, "NOSPACE"},
-		"no quorum":              {func(o *states.Observation) { o.Cluster.Known = states.No }, "no quorum"},
+		"no quorum":              {func(o *states.Observation) { o.Cluster.Known = states.No }, "cannot reach a quorum"},
 		"the last answer is old": {func(o *states.Observation) { o.Cluster.At = noon.Add(-time.Minute) }, "for 1m0s"},
 		"one read was slow, and another member answered it": {func(o *states.Observation) { o.Cluster.By = 0xa3 }, ""},
 		"the v2 API does not say which member answered": {func(o *states.Observation) {
@@ -45,7 +45,7 @@ func TestAlive_FailsWhenTheLoopStalls(t *testing.T) {
 	if alive, why := s.Alive(noon.Add(10 * time.Second)); !alive {
 		t.Error(why)
 	}
-	if alive, why := s.Alive(noon.Add(20 * time.Second)); alive || why != "the control loop is stalled: no turn for 20s" {
+	if alive, why := s.Alive(noon.Add(20 * time.Second)); alive || why != "the daemon is stalled: it has made no progress for 20s" {
 		t.Errorf("alive %t, %q", alive, why)
 	}
 }

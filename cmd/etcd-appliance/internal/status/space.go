@@ -90,21 +90,6 @@ func (d *Database) upkeep(now time.Time) (text string) {
 	return text
 }
 
-// spaceLine returns the line for a terminal.
-func spaceLine(s *Status, now time.Time) string {
-	var parts []string
-	if d := s.Database; d != nil {
-		parts = append(parts, "database "+d.String()+parenthesis(d.Mark())+d.upkeep(now))
-	}
-	if d := s.Disk; d != nil {
-		parts = append(parts, "disk "+d.String()+parenthesis(d.Mark()))
-	}
-	if len(parts) == 0 {
-		return "not known"
-	}
-	return strings.Join(parts, "; ")
-}
-
 func mark(low, full bool) string {
 	switch {
 	case full:
@@ -136,8 +121,8 @@ type alarmKind struct {
 
 // The alarms that etcd has (api/etcdserverpb AlarmType).
 var alarms = []alarmKind{
-	{"NOSPACE", "the database has reached its quota; the daemons clear this, unless the data itself is too large: delete keys, or raise the quota", states.DatabaseFull},
-	{"CORRUPT", "members have different data; the daemons replace that of a member that differs from the majority", states.DatabaseCorrupt},
+	{"NOSPACE", "the database has reached its quota; the daemons free space automatically, but if the data itself is too large, delete keys, or raise the quota", states.DatabaseFull},
+	{"CORRUPT", "members have different data; the daemons replace the data of any member that differs from the majority", states.DatabaseCorrupt},
 }
 
 // alarmed returns the reason why a member with an alarm is not ready.

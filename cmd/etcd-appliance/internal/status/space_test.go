@@ -12,27 +12,32 @@ import (
 func TestSpaceLine_WarnsAboutLittleSpace(t *testing.T) {
 	const gib = 1 << 30
 	for want, change := range map[string]func(*states.Observation){
-		"database 300 MiB of the 2 GiB quota; disk 14 GiB of 20 GiB free": func(*states.Observation) {},
-		"database 1.7 GiB of the 2 GiB quota (NEARLY FULL); disk 3 GiB of 20 GiB free (NEARLY FULL)": func(o *states.Observation) {
+		"Database 300 MiB of the 2 GiB quota; Disk 14 GiB of 20 GiB free": func(*states.Observation) {},
+		"Database 1.7 GiB of the 2 GiB quota (NEARLY FULL); Disk 3 GiB of 20 GiB free (NEARLY FULL)": func(o *states.Observation) {
 			o.Cluster.Local.Database.Size, o.Cluster.Local.Database.InUse, o.Disk.Free = 17*gib/10, 15*gib/10, 3*gib
 		},
-		"database 1.7 GiB of the 2 GiB quota; disk 14 GiB of 20 GiB free": func(o *states.Observation) { // most of it is free
+		"Database 1.7 GiB of the 2 GiB quota; Disk 14 GiB of 20 GiB free": func(o *states.Observation) { // most of it is free
 			o.Cluster.Local.Database.Size = 17 * gib / 10
 		},
-		"database 300 MiB, no quota; disk 0 B of 20 GiB free (FULL)": func(o *states.Observation) {
+		"Database 300 MiB, no quota; Disk 0 B of 20 GiB free (FULL)": func(o *states.Observation) {
 			o.Cluster.Local.Database.Quota, o.Disk.Free = -1, 0
 		},
-		"database 300 MiB of the 2 GiB quota, compacted 12m ago, defragmented 3d4h ago; disk 14 GiB of 20 GiB free": func(o *states.Observation) {
+		"Database 300 MiB of the 2 GiB quota, compacted 12m ago, defragmented 3d4h ago; Disk 14 GiB of 20 GiB free": func(o *states.Observation) {
 			o.Cluster.Local.Compacted, o.Cluster.Local.Defragmented = noon.Add(-12*time.Minute), noon.Add(-76*time.Hour)
 		},
-		"not known": func(o *states.Observation) { o.Cluster.Local, o.Disk = states.Local{}, states.Disk{} },
+		"": func(o *states.Observation) { o.Cluster.Local, o.Disk = states.Local{}, states.Disk{} },
 	} {
 		o := leading()
 		o.Cluster.Local.Compacted, o.Cluster.Local.Defragmented = time.Time{}, time.Time{}
 		change(o)
 		b := boardOf(o, follows)
-		s := b.Status(b.Latest())
-		if got := spaceLine(&s, b.Now()); got != want {
+		var shown []string
+		for _, f := range (&Survey{Here: b.Status(b.Latest())}).facts(b.Now()) {
+			if f.Name == "Database" || f.Name == "Disk" {
+				shown = append(shown, f.Name+" "+f.Text)
+			}
+		}
+		if got := strings.Join(shown, "; "); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}

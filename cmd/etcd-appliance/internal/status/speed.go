@@ -39,21 +39,21 @@ const (
 // String returns the speed in words, with a verdict where something is slow. It is empty if too little has happened.
 func (s *Speed) String() string {
 	var parts []string
-	add := func(value float64, limit time.Duration, format, verdict string) {
+	add := func(value float64, limit time.Duration, format string) {
 		if value == 0 {
 			return
 		}
 		text := fmt.Sprintf(format, short(value))
 		if value >= limit.Seconds() {
-			text += " (" + verdict + ")"
+			text += " (SLOW)"
 		}
 		parts = append(parts, text)
 	}
-	add(s.Write, states.SlowWrite, "disk %s", "SLOW")
-	add(s.Commit, slowCommit, "database %s", "SLOW")
-	add(s.RoundTrip, states.FarAway, "leader %s away", "FAR")
+	add(s.Write, states.SlowWrite, "disk write %s")
+	add(s.Commit, slowCommit, "database commit %s")
+	add(s.RoundTrip, states.FarAway, "round trip to the leader %s")
 	if s.Slow >= slowChanges {
-		parts = append(parts, fmt.Sprintf("%.0f %% of the changes SLOW: etcd-appliance slow says why", 100*s.Slow))
+		parts = append(parts, fmt.Sprintf("%.0f %% of writes are SLOW: run etcd-appliance slow to see why", 100*s.Slow))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -136,11 +136,11 @@ func TestSurvey_CombinesDaemonsAndMembers(t *testing.T) {
 			o.Cluster.Members[1].Health, o.Cluster.Members[1].Unhealthy = states.No, noon
 		}, func(o *states.Observation) {
 			o.Process.Running, o.Process.Detail = states.No, "killed"
-		}, silent, "yes no yes", []string{"i-b is not ready: etcd does not run: killed"}},
+		}, silent, "yes no yes", []string{"i-b is not ready: etcd is not running: killed"}},
 		"DNS is out of date, and an upgrade is halted": {
 			func(o *states.Observation) { o.DNS.Records[0].Values = []string{"127.0.0.9"} },
 			func(o *states.Observation) { o.Cluster.Upgrade.Halted = states.UpgradeLock{Owner: "i-c", Why: "panic"} }, silent, "yes yes yes",
-			[]string{"an upgrade is halted: panic", "DNS is out of date: record sets to update: 1"},
+			[]string{"an upgrade is halted: panic", "DNS is out of date (record sets to update: 1)"},
 		},
 		"no quorum, and no other member answers": {nil, lostAfterLeading, silent, "no no no", []string{
 			"i-b is not ready: the member has no leader", "member i-a is not healthy", "the instance of member i-c is terminated",
@@ -149,16 +149,16 @@ func TestSurvey_CombinesDaemonsAndMembers(t *testing.T) {
 			"i-b is not ready: the member has no leader", "the instance of member i-c is terminated",
 		}},
 		"two daemons answer, and members refuse requests without a user": {protect, protect, servers{err: effects.ErrUser}, "unknown unknown unknown", []string{
-			"i-b is not ready: etcd requires a user, which this daemon does not have", "i-a is not ready: etcd requires a user, which this daemon does not have",
+			"i-b is not ready: etcd has authentication enabled, and this daemon has no user", "i-a is not ready: etcd has authentication enabled, and this daemon has no user",
 		}},
 		"one daemon answers, and its member has an alarm": {nil, func(o *states.Observation) { o.Cluster.Local.Alarm = "CORRUPT" }, answering, "yes yes yes", []string{
-			"etcd has raised the alarm CORRUPT: members have different data; the daemons replace that of a member that differs from the majority",
+			"etcd has raised the alarm CORRUPT: members have different data; the daemons replace the data of any member that differs from the majority",
 		}},
 		"two clusters": {func(o *states.Observation) { o.Cluster.ID = 0xff }, func(*states.Observation) {}, answering, "yes yes yes", []string{
 			"i-a is in another cluster, ff instead of c1",
 		}},
 		"an instance that is not a member": {func(*states.Observation) {}, func(o *states.Observation) { o.Group.Desired = 4 }, silent, "yes yes yes", []string{
-			"the cluster has 3 voters, and the group wants 4 instances",
+			"the cluster has 3 voters, but the group's desired capacity is 4",
 		}},
 	} {
 		t.Run(what, func(t *testing.T) {

@@ -203,10 +203,10 @@ func (c count) unknown() int { return c.voters - c.healthy - c.unhealthy }
 func (c count) String() string {
 	text := fmt.Sprintf("%d of %d members are healthy.", c.healthy, c.wanted)
 	if c.unknown() > 0 {
-		return text + fmt.Sprintf(" The health of %d is not known.", c.unknown())
+		return text + fmt.Sprintf(" The health of %d is unknown.", c.unknown())
 	}
 	if c.healthy < c.wanted && c.healthy <= states.Quorum(c.voters) {
-		text += " Keep them: if another one fails, clients cannot write."
+		text += " Do not terminate any of them: if another one fails, clients cannot write."
 	}
 	return text
 }

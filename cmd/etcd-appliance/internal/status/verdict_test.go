@@ -62,17 +62,17 @@ func TestVerdict_NamesWhatMattersMost(t *testing.T) {
 		want    string
 	}{
 		"all is well":     {sick(0), nil, "good Healthy. 3 of 3 members are healthy."},
-		"a member is ill": {sick(1), nil, "warn Degraded. 2 of 3 members are healthy. Keep them: if another one fails, clients cannot write."},
+		"a member is ill": {sick(1), nil, "warn Degraded. 2 of 3 members are healthy. Do not terminate any of them: if another one fails, clients cannot write."},
 		"the group grows": {func(o *states.Observation) { o.Group.Desired = 5 }, nil, "warn Degraded. 3 of 5 members are healthy."},
 		"the leader serves, and two members do not respond to it": {sick(2), nil, "warn Degraded. 1 of 3 members are healthy."},
-		"cut off from everything":                                 {cutOff(states.Unknown), advice, "bad Cluster unreachable. This instance reaches no member that serves, and cannot know"},
+		"cut off from everything":                                 {cutOff(states.Unknown), advice, "bad Cluster unreachable. This instance cannot reach a working member, and cannot tell"},
 		"cut off from its peers":                                  {cutOff(states.Yes), advice, "warn Member isolated. The cluster serves clients"},
 		"a replacement during an outage":                          {replacement, nil, "bad Quorum lost."},
 		"a restore":                                               {func(o *states.Observation) { replacement(o); restores(o) }, advice, "bad Restoring. Clients cannot write until i-b has restored"},
 		"its review":                                              {restores, advice, "warn Approval pending."},
 		"a member outside EC2":                                    {foreign, nil, "warn Needs attention. etcd-2 is a member outside the group"},
 		"an election":                                             {lost(2 * time.Second), nil, "warn No leader. Clients cannot write until the members have elected a leader. This takes a few seconds."},
-		"no election helps":                                       {lost(20 * time.Second), nil, "bad Quorum lost. Clients cannot write, because too few members answer: do not terminate an instance. quorum_lost"},
+		"no election helps":                                       {lost(20 * time.Second), nil, "bad Quorum lost. Clients cannot write, because too few members respond: do not terminate an instance. quorum_lost"},
 		"the loss is old":                                         {lost(time.Hour), []states.Report{{Code: states.EtcdFailing, Text: "x"}, {Code: states.QuorumLost, Text: "quorum lost: i-b has the newest data"}}, "bad Quorum lost. i-b has the newest data. quorum_lost"},
 		"all is lost":                                             {empty, []states.Report{{Code: states.AllLost, Text: "TOTAL LOSS: every instance is terminated"}}, "bad Total loss. Every instance is terminated. total_loss"},
 		"the first seconds":                                       {empty, nil, "busy Starting. Following the leader"},
@@ -81,10 +81,10 @@ func TestVerdict_NamesWhatMattersMost(t *testing.T) {
 		"a member restarts":                                       {func(o *states.Observation) { upgrades(o); sick(1)(o) }, nil, "busy Upgrading. 2 of 3 members are healthy."},
 		"an upgrade failed":                                       {func(o *states.Observation) { o.Cluster.Upgrade.Halted = states.UpgradeLock{Owner: "i-c", Why: "panic"} }, nil, "warn Needs attention. An upgrade is halted: panic"},
 		"a report":                                                {sick(0), []states.Report{{Code: states.HookMissing, Text: "the group has no hook"}}, "warn Hook missing. The group has no hook. hook_missing"},
-		"an instance detached":                                    {detached, nil, "warn Needs attention. i-c is a member, but not in service in the group, which wants 3 instances: return it to the group, or terminate it while the others are healthy."},
+		"an instance detached":                                    {detached, nil, "warn Needs attention. i-c is a member, but not in service in the group, whose desired capacity is 3: return it to the group, or terminate it while the others are healthy."},
 		"a follower's old view of the group":                      {func(o *states.Observation) { o.Group.At, o.Group.Desired = noon.Add(-time.Hour), 1 }, nil, "good Healthy. 3 of 3 members are healthy."},
 		"authentication is on":                                    {protect, locked, "warn etcd failing. etcd: authentication is on. etcd_failing"},
-		"so for a few seconds":                                    {protect, nil, "warn Needs attention. i-a is not ready: etcd requires a user"},
+		"so for a few seconds":                                    {protect, nil, "warn Needs attention. i-a is not ready: etcd has authentication enabled"},
 		"a report and a loss":                                     {sick(1), []states.Report{{Code: states.MemberUnhealthy, Text: "i-c is ill"}}, "warn Degraded. i-c is ill. 2 of 3 members are healthy."},
 	} {
 		o := leading()

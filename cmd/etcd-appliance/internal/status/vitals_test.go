@@ -79,7 +79,7 @@ func TestRemote_PrefersMemberAndLastLeadersArchive(t *testing.T) {
 	newcomer := &states.Observation{Now: noon.Add(time.Second), Self: states.Self{ID: "i-d"}, Disk: states.Disk{State: states.DiskEmpty}}
 	sent := []Status{statusOf(newcomer, &states.Decision{To: states.Joining}), statusOf(survivor, follows), statusOf(leading(), keepsHouse)}
 	v := Remote(sent, running("i-b i-d"), noon)
-	if screen := v.Screen(noon); v.Here.Instance != "i-b" || !strings.Contains(screen, "at least up to 2026-01-01 11:59:56 UTC, revision 900") {
+	if screen := v.Screen(noon); v.Here.Instance != "i-b" || !strings.Contains(screen, "at least up to 2026-01-01 11:59:56 UTC (revision 900)") {
 		t.Error(screen)
 	}
 }

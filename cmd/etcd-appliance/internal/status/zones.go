@@ -29,7 +29,7 @@ func (v *Survey) zoneNotice() string {
 		}
 	}
 	if zone, n := states.CrowdedZone(zones); n > 0 && len(v.found) == 0 && len(zones) == v.Here.Group.Desired {
-		return fmt.Sprintf("%d of %d voters are in %s, so the failure of that availability zone would take the quorum: %s", n, len(zones), zone, runbook)
+		return fmt.Sprintf("%d of %d voters are in %s, so the failure of that availability zone would cause a loss of quorum: %s", n, len(zones), zone, runbook)
 	}
 	return ""
 }

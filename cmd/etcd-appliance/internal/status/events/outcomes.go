@@ -13,6 +13,9 @@ import (
 // outageAfter is longer than an election.
 const outageAfter = 10 * time.Second
 
+// OutageBeforeRestore is the text of the event with which a restore dates the outage before it.
+const OutageBeforeRestore = "clients cannot write: no member serves, since this time or earlier"
+
 // outcomes is what a [Recorder] remembers to tell what has happened to the data and the clients.
 type outcomes struct {
 	members  []states.ClaimMember // of the last cluster that is known to have formed
@@ -39,7 +42,7 @@ func (r *Recorder) noteOutcomes(f *states.Observation, d *states.Decision) {
 	}
 	if f.Archive.Restored != 0 && f.Disk.Restored && f.Disk.Token != r.restored {
 		if !r.unserved && !r.outage.IsZero() { // after a total loss no member is left to record it
-			r.add(f, Event{Time: r.outage, Kind: Cluster, What: "clients cannot write: no member serves, since this time or earlier"})
+			r.add(f, Event{Time: r.outage, Kind: Cluster, What: OutageBeforeRestore})
 		}
 		r.restored, r.unserved = f.Disk.Token, true
 		r.noteRestore(f)

@@ -60,7 +60,7 @@ func (r *Recorder) transition(f *states.Observation, d *states.Decision) {
 	why := strings.Join(d.Because, "; ")
 	switch {
 	case d.To == states.Leaving:
-		r.add(f, Event{Kind: Instance, What: "leaves", Why: why})
+		r.add(f, Event{Kind: Instance, What: "daemon stopping", Why: why})
 	case d.To == states.LeadingHousekeeping:
 		r.add(f, Event{Kind: Leader, What: fmt.Sprintf("leads cluster %016x", f.Local().ClusterID)})
 	case d.From == states.Joining && d.To == states.Running:
@@ -116,7 +116,7 @@ func causeOf(claim *states.ClaimRecord) string {
 	case !claim.IsAutomatic():
 		return "ordered by an operator"
 	case claim.Restore.Kept:
-		return "automatic: the quorum was lost for good"
+		return "automatic: the quorum was permanently lost"
 	}
 	return "automatic: no member is left"
 }

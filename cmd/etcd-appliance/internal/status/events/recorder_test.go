@@ -30,8 +30,8 @@ func TestRecorder_RecordsEachChangeOnce(t *testing.T) {
 member: remove member b (i-b): terminated
 raised: archive_behind: 2m
 cleared: archive_behind
-restore: restore the data of cluster [7] from the archive (automatic: no member is left)
-instance: leaves (spot interruption)
+restore: restore the data of cluster 7 from the archive (automatic: no member is left)
+instance: daemon stopping (spot interruption)
 `
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

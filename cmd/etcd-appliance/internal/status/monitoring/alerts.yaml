@@ -1,5 +1,5 @@
 # Alerts for etcd-appliance. They need the job name etcd-appliance, and a label cluster that is the same for all instances of one cluster:
-# docs/status.md has a scrape configuration. docs/reports.md explains each alert, and each code of a report.
+# https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/status.md has a scrape configuration. Each alert links to its runbook.
 groups:
   - name: etcd-appliance
     rules:
@@ -18,8 +18,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The control loop of etcd-appliance on {{ $labels.instance }} is stalled'
-          description: 'The daemon restarts nothing, removes no member and does not update DNS.'
+          summary: 'The etcd-appliance daemon on {{ $labels.instance }} is stalled'
+          description: 'Until it continues, it does not restart etcd, remove terminated members or update DNS.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#etcdappliancestuck
       - alert: EtcdApplianceMemberNotReady
         expr: etcd_appliance_unhealthy_seconds > 300
@@ -43,8 +43,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Cluster {{ $labels.cluster }} has no etcd-appliance leader'
-          description: 'No member is removed, and DNS is not updated. The daemon of the leader is down or unreachable, or etcd has no leader.'
+          summary: 'Cluster {{ $labels.cluster }} has no daemon running on its leader'
+          description: 'Terminated members are not removed, and DNS is not updated. The daemon on the leader is down or unreachable, or etcd has no leader.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#alerts
       - alert: EtcdApplianceTwoClusters
         expr: count by (cluster) (count by (cluster, cluster_id) (etcd_appliance_cluster_info)) > 1
@@ -61,8 +61,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Cluster {{ $labels.cluster }} has {{ $value }} voters, and its group wants another number'
-          description: 'Instances do not join, or terminated members are not removed.'
+          summary: 'Cluster {{ $labels.cluster }} has {{ $value }} voters, which differs from the desired capacity of its group'
+          description: 'New instances are not joining, or terminated members are not removed.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#alerts
       - alert: EtcdApplianceOneFailureFromLoss
         expr: (etcd_appliance_members_healthy <= ignoring (role) floor(etcd_appliance_members{role="voter"} / 2) + 1) and ignoring (role) etcd_appliance_members{role="voter"} > 2
@@ -70,7 +70,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Cluster {{ $labels.cluster }} loses its quorum with the next failure'
+          summary: 'Cluster {{ $labels.cluster }} will lose its quorum if another member fails'
           description: 'Only {{ $value }} voters are healthy, and the quorum needs all of them.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#alerts
       - alert: EtcdApplianceReports
@@ -80,7 +80,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} reports {{ $labels.code }}'
-          description: 'The daemon cannot fix this by itself. etcd-appliance status shows the details.'
+          description: 'The daemon cannot fix this automatically. Run etcd-appliance status for the details.'
           runbook_url: 'https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#{{ $labels.code }}'
       - alert: EtcdApplianceEtcdCrashLoop
         expr: etcd_appliance_etcd_exits >= 3
@@ -89,7 +89,7 @@ groups:
           severity: critical
         annotations:
           summary: 'etcd is in a crash loop on {{ $labels.instance }}'
-          description: 'It has ended {{ $value }} times in a row, each time within a minute.'
+          description: 'It has exited {{ $value }} times in a row, each time within a minute.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#etcd_crash_loop
       - alert: EtcdApplianceNoSpace
         expr: max by (cluster) (etcd_appliance_alarm{kind="NOSPACE"}) == 1
@@ -98,7 +98,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The database of cluster {{ $labels.cluster }} is full: clients cannot write'
-          description: 'It has reached its quota. The daemons clear this, unless the data itself is too large.'
+          description: 'It has reached its quota. The daemons free space automatically. If the data itself is too large, delete keys or raise the quota.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#database_full
       - alert: EtcdApplianceDatabaseNearQuota
         expr: max by (cluster) (etcd_appliance_database_in_use_bytes / etcd_appliance_database_quota_bytes) > 0.7
@@ -116,7 +116,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The disk of {{ $labels.instance }} is nearly full'
-          description: 'Only {{ $value | humanizePercentage }} of the disk that holds the data is free. etcd ends when the disk is full.'
+          description: 'Only {{ $value | humanizePercentage }} of the disk that holds the data is free. etcd exits when the disk is full.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#alerts
       - alert: EtcdApplianceUpgradeHalted
         expr: max by (cluster) (etcd_appliance_upgrade_halted) == 1
@@ -133,7 +133,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} has held the upgrade lock for more than 30 minutes'
-          description: 'Meanwhile no member is removed, and no instance joins.'
+          description: 'Until it is released, no member is removed and no instance joins.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#upgrade_lock_held
       - alert: EtcdApplianceDNSWrong
         expr: etcd_appliance_dns_drift == 1
@@ -198,5 +198,5 @@ groups:
           severity: warning
         annotations:
           summary: 'etcd-appliance on {{ $labels.instance }} changes its state too often'
-          description: '{{ $value | humanize }} transitions in 15 minutes.'
+          description: '{{ $value | humanize }} state changes in 15 minutes.'
           runbook_url: https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/reports.md#alerts
