@@ -116,7 +116,7 @@ func TestReadme_InstallsAsPrinted(t *testing.T) {
 	l.paste("etcd-appliance update --stack prod", "", "Nothing to change")
 	l.paste("etcd-appliance update --stack prod --instances 5 --dry-run", "", "!cannot read the status") // moto runs no daemon
 	l.paste("etcd-appliance update --stack prod --instances 5 --dry-run --force", "", "InstanceCount from 3 to 5.*dry run")
-	l.paste("etcd-appliance delete --stack prod", "prod\n", "!the archive cannot bring all data back")
+	l.paste("etcd-appliance delete --stack prod", "prod\n", "!the archive cannot restore all data")
 	out = l.paste("etcd-appliance delete --stack prod --force", "prod\n", "prod is deleted")
 
 	bucket := regexp.MustCompile(`ArchiveBucket=(\S+)`).FindStringSubmatch(out)[1]
@@ -130,7 +130,7 @@ func TestReadme_InstallsAsPrinted(t *testing.T) {
 	releases := regexp.MustCompile(`s3://(etcd-appliance-[^/\s]+)`).FindStringSubmatch(l.paste("etcd-appliance create prod --dry-run --subnets=", "", "Release"))[1]
 	l.must(l.s3.PutObject(ctx, &s3.PutObjectInput{Bucket: &releases, Key: aws.String("prod/check"), Body: strings.NewReader("an archive")}))
 	// moto returns the former subnets as a Python list, so they are picked again.
-	l.paste("etcd-appliance create prod --dry-run --subnets=", "", "hosted zone: the existing.*the existing "+bucket+".*KMS key: the existing.*you@example.org")
+	l.paste("etcd-appliance create prod --dry-run --subnets=", "", "hosted zone: the existing.*the existing "+bucket+".*CA key in KMS: the existing.*you@example.org")
 	l.paste("etcd-appliance delete --stack prod --purge", "prod\n",
 		"ALL DATA.*Deleted the hosted zone.*Kept the bucket "+bucket+".*CA key in 30 days.*Kept the bucket "+releases)
 	if left, err := l.s3.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &releases}); err != nil || len(left.Contents) != 1 || *left.Contents[0].Key != "prod/check" {

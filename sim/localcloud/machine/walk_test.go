@@ -315,12 +315,12 @@ func TestInterruptedWalk(t *testing.T) {
 		name, steps, at string
 		stop            func(*testing.T, *walker)
 	}{
-		{"a step fails", "create", "Group: create in progress", func(t *testing.T, w *walker) {
+		{"a step fails", "create", `\(Group\): create in progress`, func(t *testing.T, w *walker) {
 			cloud.Stacks().ShortenTimeout(time.Second)
 			w.end(t, 1, "Cleaning up.*create +FAILED.*FAILED: etcd-appliance create has exited with 1.*This remains:\n  KMS key[^\n]*pending[^\n]*\nwalk: ")
 			w.anonymousReport(t)
 		}},
-		{"Ctrl-C while the first cluster forms", "failed-create", "Group: create in progress", func(t *testing.T, w *walker) {
+		{"Ctrl-C while the first cluster forms", "failed-create", `\(Group\): create in progress`, func(t *testing.T, w *walker) {
 			w.signal(t, syscall.SIGINT)
 			w.end(t, 1, "Cleaning up.*failed-create +FAILED.*FAILED: interrupted.*This remains:\n  KMS key[^\n]*pending[^\n]*\nwalk: step failed-create: interrupted")
 			w.anonymousReport(t)
@@ -333,7 +333,7 @@ func TestInterruptedWalk(t *testing.T) {
 			w.anonymousReport(t)
 			finishWalk(t)
 		}},
-		{"killed during an update", "update", "Group: update in progress|LaunchTemplate: update complete", func(t *testing.T, w *walker) {
+		{"killed during an update", "update", `\(Group\): update in progress|\(LaunchTemplate\): update complete`, func(t *testing.T, w *walker) {
 			w.signal(t, syscall.SIGKILL)
 			w.end(t, -1, "")
 			finishWalk(t)

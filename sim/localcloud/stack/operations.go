@@ -38,13 +38,13 @@ func (v *Service) begin(d *deployment, status types.StackStatus, operation func(
 
 func (d *deployment) setStatus(status types.StackStatus) {
 	d.StackStatus = status
-	d.addEvent(*d.StackName, *d.StackId, string(status), "")
+	d.addEvent(*d.StackName, "AWS::CloudFormation::Stack", *d.StackId, string(status), "")
 }
 
-func (d *deployment) addEvent(id, physical, status, reason string) {
+func (d *deployment) addEvent(id, kind, physical, status, reason string) {
 	d.events = append(d.events, types.StackEvent{
 		EventId: aws.String(rand.Text()), Timestamp: aws.Time(time.Now()), LogicalResourceId: &id, PhysicalResourceId: &physical,
-		ResourceStatus: types.ResourceStatus(status), ResourceStatusReason: &reason,
+		ResourceType: &kind, ResourceStatus: types.ResourceStatus(status), ResourceStatusReason: &reason,
 	})
 }
 
@@ -72,7 +72,7 @@ func (v *Service) record(d *deployment, id, action string, err error) {
 	physical := cmp.Or(d.engine.resources[id]["Ref"], d.physical(id))
 	d.resources = append(slices.DeleteFunc(d.resources, func(r types.StackResource) bool { return *r.LogicalResourceId == id }),
 		types.StackResource{LogicalResourceId: &id, PhysicalResourceId: &physical, ResourceStatus: types.ResourceStatus(status)})
-	d.addEvent(id, physical, status, reason)
+	d.addEvent(id, d.engine.typeOf(id), physical, status, reason)
 }
 
 func (v *Service) create(d *deployment) types.StackStatus {

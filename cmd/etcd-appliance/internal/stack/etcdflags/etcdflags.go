@@ -59,7 +59,7 @@ var kinds = map[string]struct {
 	"bool":     {"true or false", func(v string) error { _, err := strconv.ParseBool(v); return err }},
 	"duration": {"a duration with a unit, such as 5s", func(v string) error { _, err := time.ParseDuration(v); return err }},
 	"int":      {"a number", func(v string) error { _, err := strconv.ParseInt(v, 0, 64); return err }},
-	"uint":     {"a number from 0 on", func(v string) error { _, err := strconv.ParseUint(v, 0, 64); return err }},
+	"uint":     {"a number, 0 or greater", func(v string) error { _, err := strconv.ParseUint(v, 0, 64); return err }},
 }
 
 // Check returns why the server would not start with an argument.

@@ -74,7 +74,7 @@ func TestCheck_RefusesWhatEtcdRefuses(t *testing.T) {
 		"--quota-backend-bytes=lots": "such as 8G",
 		"--quota-backend-bytes":      "--quota-backend-bytes=VALUE",
 		"--corrupt-check-time=5":     "such as 5s",
-		"--max-txn-ops=-1":           "from 0 on",
+		"--max-txn-ops=-1":           "0 or greater",
 		"--enable-pprof=yes":         "true or false",
 		"--enable-v2":                "remove it",
 		"--quota-backend-bytes=0x10": "",

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 // changeSet is what CloudFormation would do.
@@ -131,17 +132,39 @@ var resourceKinds = map[string]struct {
 	name      string
 	holdsData bool
 }{
-	"AWS::AutoScaling::AutoScalingGroup": {"auto-scaling group", true},
-	"AWS::S3::Bucket":                    {"archive bucket", true},
-	"AWS::Route53::HostedZone":           {"hosted zone", true},
-	"AWS::KMS::Key":                      {"CA key", true},
-	"AWS::KMS::Alias":                    {"CA key's alias", true},
-	"AWS::EC2::LaunchTemplate":           {"launch template", false},
-	"AWS::EC2::SecurityGroup":            {"security group", false},
-	"AWS::EC2::SecurityGroupIngress":     {"ingress rule", false},
-	"AWS::IAM::Role":                     {"instance role", false},
-	"AWS::CloudWatch::Alarm":             {"alarm", false},
-	"AWS::SNS::Subscription":             {"subscription to the alarms", false},
+	"AWS::AutoScaling::AutoScalingGroup":        {"auto-scaling group", true},
+	"AWS::S3::Bucket":                           {"archive bucket", true},
+	"AWS::Route53::HostedZone":                  {"hosted zone", true},
+	"AWS::KMS::Key":                             {"CA key", true},
+	"AWS::KMS::Alias":                           {"CA key's alias", true},
+	"AWS::EC2::LaunchTemplate":                  {"launch template", false},
+	"AWS::EC2::SecurityGroup":                   {"security group", false},
+	"AWS::EC2::SecurityGroupIngress":            {"ingress rule", false},
+	"AWS::IAM::Role":                            {"instance role", false},
+	"AWS::CloudWatch::Alarm":                    {"alarm", false},
+	"AWS::S3::BucketPolicy":                     {"bucket policy", false},
+	"AWS::IAM::InstanceProfile":                 {"instance profile", false},
+	"AWS::Route53::RecordSet":                   {"DNS record", false},
+	"AWS::ElasticLoadBalancingV2::LoadBalancer": {"load balancer", false},
+	"AWS::ElasticLoadBalancingV2::TargetGroup":  {"target group", false},
+	"AWS::ElasticLoadBalancingV2::Listener":     {"listener", false},
+	"AWS::SNS::Topic":                           {"topic of the alarms", false},
+	"AWS::SNS::Subscription":                    {"subscription to the alarms", false},
+}
+
+// nameGuard is the resource that makes an update of the cluster's name fail.
+const nameGuard = "StackVersionMustNotChange"
+
+// describeResource names a resource by its kind, and by the logical ID that the console shows.
+func describeResource(id, resourceType string) string {
+	kind, isKnown := resourceKinds[resourceType]
+	switch {
+	case id == nameGuard:
+		return "empty security group that keeps the cluster's name from changing"
+	case isKnown:
+		return kind.name + " (" + id + ")"
+	}
+	return id
 }
 
 // isReplaced reports whether a resource is replaced, or may be. Every change of a group's launch
@@ -155,8 +178,8 @@ func isReplaced(c *types.ResourceChange) bool {
 
 func describeChange(c *types.ResourceChange) (verb, what string) {
 	what = fmt.Sprintf("%s (%s)", aws.ToString(c.LogicalResourceId), aws.ToString(c.ResourceType))
-	if kind, ok := resourceKinds[aws.ToString(c.ResourceType)]; ok {
-		what = fmt.Sprintf("the %s (%s)", kind.name, aws.ToString(c.LogicalResourceId))
+	if _, ok := resourceKinds[aws.ToString(c.ResourceType)]; ok {
+		what = "the " + describeResource(aws.ToString(c.LogicalResourceId), aws.ToString(c.ResourceType))
 	}
 	switch {
 	case c.Action == types.ChangeActionAdd:
@@ -175,7 +198,7 @@ func (c *changeSet) checkKeepsData(p parameters) error {
 		isRotated := kind == "AWS::KMS::Key" && change.Action == types.ChangeActionRemove && p["AuthorityKeyArn"] != "" // the old key is retained
 		if resourceKinds[kind].holdsData && (change.Action == types.ChangeActionRemove || isReplaced(&change)) && !isRotated {
 			verb, what := describeChange(&change)
-			return refuse("create another cluster, and move the data: docs/migrate.md", "this update %s %s, on which the cluster's data depends", strings.ToLower(verb), what)
+			return refuse("create another cluster, and move the data: "+docs.Pages+"migrate.md", "this update %s %s, on which the cluster's data depends", strings.ToLower(verb), what)
 		}
 	}
 	return nil

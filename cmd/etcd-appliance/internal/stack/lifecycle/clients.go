@@ -9,6 +9,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
+
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 const clientGroup = "ClientSecurityGroup"
@@ -46,7 +48,7 @@ func (s *Session) checkSources(ctx context.Context, f *findings, before, p param
 // checkClientGroup checks that a rule can name a security group. That also works through a transit
 // gateway that allows it, which only the operator can confirm.
 func (s *Session) checkClientGroup(ctx context.Context, f *findings, id, vpc string) error {
-	const guide = "docs/clients.md#connect-from-a-peered-vpc"
+	const guide = docs.Pages + "clients.md#connect-from-a-peered-vpc"
 	out, err := ec2.NewFromConfig(s.aws).DescribeSecurityGroups(ctx, &ec2.DescribeSecurityGroupsInput{GroupIds: []string{id}})
 	if hasCode(err, "InvalidGroup.NotFound") || hasCode(err, "InvalidGroupId.Malformed") || err == nil && len(out.SecurityGroups) == 0 {
 		return refuse("check --client-security-group; for clients in another account or region, use an address range: "+guide,
@@ -114,7 +116,7 @@ func (u *update) checkClients(ctx context.Context) error {
 	switch old := before[clientGroup]; {
 	case old == "" || old == p[clientGroup]:
 	case p[clientGroup] == "":
-		u.warn("the clients in %s lose access, unless a range admits them", old)
+		u.warn("the clients in %s lose access, unless an allowed CIDR range includes them", old)
 	default:
 		return u.object("attach "+p[clientGroup]+" to those clients first, or "+old+" to the new ones instead",
 			"%s=%s locks out clients in %s", clientGroup, p[clientGroup], old)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 // clusterName is valid for a stack, and leaves room for a prefix in a DNS label.
@@ -23,7 +24,7 @@ var clusterName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$`)
 // Create creates a cluster, with the data of a deleted one of that name.
 func (s *Session) Create(ctx context.Context, r *Request) error {
 	if !clusterName.MatchString(r.Name) {
-		return cli.UsageError(refuse("use up to 40 lower-case letters, digits and hyphens, such as prod", "%q is not a name for a cluster", r.Name))
+		return cli.UsageError(refuse("use up to 40 lower-case letters, digits and hyphens, such as prod", "%q is not a valid cluster name", r.Name))
 	}
 	t, err := parseTemplate(templates.CloudFormation())
 	if err != nil {
@@ -41,7 +42,7 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 		return err
 	case k == nil:
 	case !k.isCluster():
-		return refuse("choose another name", "a stack named %s exists, and is not a cluster", r.Name)
+		return refuse("choose another name", "a stack named %s exists, and it is not an etcd-appliance cluster", r.Name)
 	case k.is("CREATE_IN_PROGRESS") || k.is("CREATE_COMPLETE") || k.is("UPDATE_"):
 		return s.resumeCreate(ctx, r, t, k)
 	case k.isBusy() && !s.DryRun: // it is rolled back or deleted
@@ -107,7 +108,7 @@ func (c *creation) apply(ctx context.Context) error {
 		c.say("A restore can take long, so the stack waits for up to 12 hours. To give up, run etcd-appliance delete --stack %s --force", name)
 	}
 	if joins {
-		c.say("The stack may not complete before its instances have joined. Once they run, continue in another terminal: docs/migrate.md")
+		c.say("The stack may not complete before its instances have joined. Once they run, continue in another terminal: " + docs.Pages + "migrate.md")
 	}
 	return c.awaitCreation(ctx, &stack{Stack: types.Stack{StackId: out.StackId}})
 }
@@ -158,7 +159,7 @@ func (s *Session) awaitCreation(ctx context.Context, k *stack) error {
 	if v := k.parameters; v["WaitForCluster"] == "on" && v["Join"]+v["ActiveRegions"] == "" {
 		s.say("\n%s is ready.", k.name)
 	} else {
-		s.say("\nThe stack %s is complete, but has not waited for its cluster.", k.name)
+		s.say("\nThe stack %s is complete, but it did not wait for the cluster to start.", k.name)
 	}
 	s.showAccess(k)
 	if email := k.parameters["AlarmEmail"]; email != "" {
@@ -174,7 +175,7 @@ func (s *Session) supplement(ctx context.Context, k *stack) error {
 		return err
 	}
 	if err = s.shortenNegativeCache(ctx, k); isDenied(err) {
-		s.say("warning: clients that ask for the cluster's name too early will not find it for five minutes: %v", err)
+		s.say("warning: clients that look up the cluster's DNS name too early will not find it for five minutes: %v", err)
 		return nil
 	}
 	return err
@@ -183,7 +184,7 @@ func (s *Session) supplement(ctx context.Context, k *stack) error {
 func (s *Session) failedCreation(ctx context.Context, p *progress) error {
 	k := p.stack
 	if k.is("CREATE_FAILED") && k.resources["Group"] != "" {
-		return p.failure("its instances keep running, so that a migration can continue: docs/lifecycle.md#if-it-fails")
+		return p.failure("its instances keep running, so that a migration can continue: " + docs.Pages + "lifecycle.md#if-it-fails")
 	}
 	if err := s.distrust(ctx, k, k.retained().key); err != nil {
 		s.say("warning: the CA key may trust the deleted instance role until the next create or delete: %v", err)
@@ -193,8 +194,8 @@ func (s *Session) failedCreation(ctx context.Context, p *progress) error {
 
 func (s *Session) showAccess(k *stack) {
 	s.say(strings.Join([]string{
-		"Clients in %[2]s connect to %[3]s",
+		"Clients in %[2]s connect to %[3]s", "To give an application access:",
 		"  etcd-appliance admit app --prefix /app/ --role ARN-OF-ITS-IAM-ROLE --enforce --stack %[1]s",
-		"  etcd-appliance status --stack %[1]s",
+		"To check the cluster:", "  etcd-appliance status --stack %[1]s",
 	}, "\n"), k.name, k.parameters.clients(), k.output("Endpoint"))
 }

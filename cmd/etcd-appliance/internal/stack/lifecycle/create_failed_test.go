@@ -247,7 +247,7 @@ func TestCreate_DoesNotBlameALaunchThatWasOvercome(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		d.cloud.Stacks().ShortenTimeout(time.Nanosecond)
 	})}
-	d.expect(d.create(), "!Authentication Failure.*\ncause: Group: create failed")
+	d.expect(d.create(), "!Authentication Failure.*\ncause: auto-scaling group .Group.: create failed")
 	if k := d.stack(); strings.Contains(d.keyPolicy(k.retained().key), "-Role-") {
 		t.Errorf("the key trusts the deleted role: %s", d.keyPolicy(k.retained().key))
 	}

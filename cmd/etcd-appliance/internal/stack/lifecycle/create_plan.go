@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -213,7 +214,7 @@ func (c *creation) planNetwork(ctx context.Context) (err error) {
 	for _, subnet := range c.subnets {
 		ids = append(ids, *subnet.SubnetId)
 		if c.vpc.egressOf(&subnet) == noEgress {
-			c.warnings = append(c.warnings, *subnet.SubnetId+" has no route to AWS, so it needs VPC endpoints or a proxy: docs/configuration.md#restricted-accounts")
+			c.warnings = append(c.warnings, *subnet.SubnetId+" has no route to AWS, so it needs VPC endpoints or a proxy: "+docs.Pages+"configuration.md#restricted-accounts")
 		}
 	}
 	zones := len(zonesOf(c.subnets))
@@ -252,8 +253,8 @@ func (c *creation) planZone(ctx context.Context) error {
 	if err != nil || c.dropsClaim || p["ArchiveBucket"]+p["RestoreFrom"]+p["ActiveRegions"] != "" {
 		return err
 	}
-	return refuse("name its archive with --set ArchiveBucket=BUCKET and its key with --set AuthorityKeyArn=ARN, or see docs/recovery.md#start-an-empty-cluster",
-		"a cluster named %s has run in the hosted zone %s, and its archive is unknown", p["StackVersion"], p["HostedZone"])
+	return refuse("name its archive with --set ArchiveBucket=BUCKET and its key with --set AuthorityKeyArn=ARN, or see "+docs.Pages+"recovery.md#start-an-empty-cluster",
+		"a cluster named %s has run in the hosted zone %s before, and the location of its archive is unknown", p["StackVersion"], p["HostedZone"])
 }
 
 // planOperator makes a caller that is a role the operator. The key policy needs the role's path,
@@ -266,7 +267,7 @@ func (c *creation) planOperator(ctx context.Context) error {
 	}
 	out, err := iam.NewFromConfig(c.aws).GetRole(ctx, &iam.GetRoleInput{RoleName: &parts[1]})
 	if err != nil {
-		c.warnings = append(c.warnings, "your role cannot be read, so it is not the operator; add --set OperatorRole=ARN: "+err.Error())
+		c.warnings = append(c.warnings, "your IAM role cannot be read, so it will not be allowed to sign with the CA key; add --set OperatorRole=ARN: "+err.Error())
 		return nil //nolint:nilerr // the commands also work through Systems Manager
 	}
 	c.parameters["OperatorRole"] = aws.ToString(out.Role.Arn)
@@ -321,7 +322,7 @@ func (c *creation) describePlan() {
 	}
 	c.showAccount()
 	gib, speed := p.volume()
-	c.Show("Cluster", "%s: etcd %s on %s %s, each with a data volume of %d GiB, %s", p["StackVersion"], p["EtcdVersion"], p["InstanceCount"], p["InstanceType"], gib, speed)
+	c.Show("Cluster", "%s: etcd %s on %s x %s, each with a data volume of %d GiB, %s", p["StackVersion"], p["EtcdVersion"], p["InstanceCount"], p["InstanceType"], gib, speed)
 	c.Show("Network", "%s, open to clients in %s", p["VpcId"], cmp.Or(p.clients(), "no range or group"))
 	for _, subnet := range c.subnets {
 		c.Show("", "%s in %s", *subnet.SubnetId, *subnet.AvailabilityZone)
@@ -329,7 +330,7 @@ func (c *creation) describePlan() {
 	c.Show("DNS", "%s.%s; hosted zone: %s", p["StackVersion"], p["HostedZone"], newOr(p["HostedZoneId"]))
 	c.Show("Archive", "S3 bucket: %s", newOr(p["ArchiveBucket"]))
 	if p["Tls"] == "on" {
-		c.Show("TLS", "KMS key: %s; operator: %s", newOr(p["AuthorityKeyArn"]), cmp.Or(p["OperatorRole"], "none"))
+		c.Show("TLS", "CA key in KMS: %s; operator role: %s", newOr(p["AuthorityKeyArn"]), cmp.Or(p["OperatorRole"], "none"))
 	}
 	c.Show("Also", "an auto-scaling group, a launch template, security groups, an IAM role, and termination protection")
 	c.Show("Recovery", "%s", p.recovery())
@@ -346,31 +347,31 @@ func (c *creation) describePlan() {
 		}
 	}
 	if p["ArchiveBucket"] != "" && p["ArchiveBucket"] != "none" && p["RestoreFrom"] == "" {
-		c.Show("Data", "restored from s3://%s/%s, if a cluster of this name has archived any", p["ArchiveBucket"], p["StackVersion"])
+		c.Show("Data", "restored from s3://%s/%s, if an earlier cluster of this name has left a backup there", p["ArchiveBucket"], p["StackVersion"])
 	}
 	if c.failed != nil {
-		c.Show("Deletes", "the failed stack of this name, first")
+		c.Show("Deletes", "the failed stack of this name, before the new one is created")
 	}
 	if c.dropsClaim {
 		c.Show("Deletes", "the DNS records of the failed attempt, which has archived no data")
 	}
 	if c.alias != "" {
-		c.Show("Replaces", "the KMS alias %s with one of the stack, for the same key", c.alias)
+		c.Show("Replaces", "the KMS alias %s with an alias that the stack owns, for the same key", c.alias)
 	}
 	isPublic := slices.ContainsFunc(c.subnets, func(s ec2types.Subnet) bool { return aws.ToBool(s.MapPublicIpOnLaunch) })
-	c.Show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: docs/lifecycle.md#cost", monthlyCost(p, &c.instance, isPublic))
+	c.Show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: "+docs.Pages+"lifecycle.md#cost", monthlyCost(p, &c.instance, isPublic))
 	c.showFindings(&c.findings)
 }
 
 // recovery describes what follows the loss of a majority.
 func (p parameters) recovery() string {
 	if p["OnQuorumLoss"] != "recover" {
-		return "manual after most instances are lost"
+		return "manual: if most instances are lost, the cluster waits for you to run etcd-appliance recover"
 	}
 	if wait := variablesOf(p["Settings"])["ETCD_APPLIANCE_RECOVER_AFTER"]; wait != "" {
-		return "automatic: " + wait + " after most instances are terminated, and five minutes later if they fail EC2's status checks"
+		return "automatic: starts " + wait + " after most instances are terminated, or five minutes later if they fail EC2's status checks"
 	}
-	return "automatic: within a minute if most instances are terminated, and after five minutes if they fail EC2's status checks"
+	return "automatic: starts within a minute if most instances are terminated, or after five minutes if they fail EC2's status checks"
 }
 
 // monthlyCost estimates USD from the list prices in docs/lifecycle.md#cost. It scales the price of

@@ -81,24 +81,24 @@ func (w actAt) Write(line []byte) (int, error) {
 func TestCreate_RefusesBadInput(t *testing.T) {
 	d := newDesk(t)
 	for want, r := range map[string]Request{
-		"not a name":                          {Name: "Prod_1"},
-		"did you mean LoadBalancer":           {Set: []string{"loadbalancer=on"}},
-		"one of 1, 3, 5":                      {Set: []string{"InstanceCount=2"}},
-		"from 1 to 16384":                     {Set: []string{"VolumeSize=20G"}},
-		"AlarmEmail cannot be":                {Set: []string{"AlarmEmail=ada"}},
-		"both":                                {Set: []string{"InstanceCount=3", "InstanceCount=5"}},
-		"no instance type":                    {Set: []string{"InstanceType=m6i.larg"}},
-		"is for amd64, and m6g.large":         {Set: []string{"InstanceType=m6g.large"}},
-		"has etcd 3.5, 3.6, 3.7, and not 3.4": {Set: []string{"EtcdVersion=3.4"}},
-		"has no VPC vpc-2":                    {Set: []string{"VpcId=vpc-2"}},
-		"has no subnet \"subnet-x\"":          {Set: []string{"Subnets=subnet-a,subnet-x"}},
-		"block the rollback":                  {Set: []string{"DeletionProtection=on"}},
-		"release is not clear":                {Set: []string{"Source=https://example.org/a.tar.gz"}},
-		"did you mean .*COMPACT_AFTER":        {Env: []string{"ETCD_APPLIANCE_COMPACT_AFTR=1h"}},
-		"DNS_TTL.*soon":                       {Env: []string{"ETCD_APPLIANCE_DNS_TTL=soon"}},
-		"--set ArchiveBucket":                 {Env: []string{"ETCD_APPLIANCE_ARCHIVE=s3://other/prod"}},
-		"semicolons":                          {Env: []string{"A=1;ETCD_APPLIANCE_CLUSTER_NAME=x"}},
-		"data-dir":                            {EtcdArgs: []string{"--data-dir=/tmp"}},
+		"not a valid cluster name":                    {Name: "Prod_1"},
+		"did you mean LoadBalancer":                   {Set: []string{"loadbalancer=on"}},
+		"one of 1, 3, 5":                              {Set: []string{"InstanceCount=2"}},
+		"from 1 to 16384":                             {Set: []string{"VolumeSize=20G"}},
+		"AlarmEmail cannot be":                        {Set: []string{"AlarmEmail=ada"}},
+		"both":                                        {Set: []string{"InstanceCount=3", "InstanceCount=5"}},
+		"no instance type":                            {Set: []string{"InstanceType=m6i.larg"}},
+		"is for amd64, and m6g.large":                 {Set: []string{"InstanceType=m6g.large"}},
+		"has etcd 3.5, 3.6, 3.7, and not 3.4":         {Set: []string{"EtcdVersion=3.4"}},
+		"has no VPC vpc-2":                            {Set: []string{"VpcId=vpc-2"}},
+		"has no subnet \"subnet-x\"":                  {Set: []string{"Subnets=subnet-a,subnet-x"}},
+		"block the rollback":                          {Set: []string{"DeletionProtection=on"}},
+		"release is specified twice, or only in part": {Set: []string{"Source=https://example.org/a.tar.gz"}},
+		"did you mean .*COMPACT_AFTER":                {Env: []string{"ETCD_APPLIANCE_COMPACT_AFTR=1h"}},
+		"DNS_TTL.*soon":                               {Env: []string{"ETCD_APPLIANCE_DNS_TTL=soon"}},
+		"--set ArchiveBucket":                         {Env: []string{"ETCD_APPLIANCE_ARCHIVE=s3://other/prod"}},
+		"semicolons":                                  {Env: []string{"A=1;ETCD_APPLIANCE_CLUSTER_NAME=x"}},
+		"data-dir":                                    {EtcdArgs: []string{"--data-dir=/tmp"}},
 	} {
 		if r.Release = d.release; r.Name == "" {
 			r.Name = "prod"
@@ -131,14 +131,14 @@ func TestCreate_NamesFirstCauseAndCleansUp(t *testing.T) {
 	d := newDesk(t)
 	d.cloud.Stacks().ShortenTimeout(200 * time.Millisecond)
 	d.failing.Store("RunInstances", awsfake.Error("VcpuLimitExceeded", "You have requested more vCPU capacity than your current vCPU limit of 1 allows."))
-	d.expect(d.create("InstanceType=m7i.large"), "!ended in ROLLBACK_COMPLETE\ncause: Auto Scaling: You have requested more vCPU[^\n]*\nlater: Group")
+	d.expect(d.create("InstanceType=m7i.large"), "!ended in ROLLBACK_COMPLETE\ncause: Auto Scaling: You have requested more vCPU[^\n]*\nlater: auto-scaling group")
 	key := d.stack().retained().key
 	d.failing.Clear()
 	d.failing.Store("CreateLaunchTemplate", awsfake.Error("UnauthorizedOperation", "You are not authorized."))
-	d.expect(d.create(), "!cause: LaunchTemplate: create failed[^\n]*not authorized")
+	d.expect(d.create(), "!cause: launch template .LaunchTemplate.: create failed[^\n]*not authorized")
 	d.failing.Clear()
 	d.cloud.Stacks().ShortenTimeout(0)
-	d.expect(d.create(), "on 3 m6i.large.*hosted zone: new.*S3 bucket: new.*the existing arn:[^ ]*"+key+".*prod is ready")
+	d.expect(d.create(), "on 3 x m6i.large.*hosted zone: new.*S3 bucket: new.*the existing arn:[^ ]*"+key+".*prod is ready")
 }
 
 func TestCreate_RefusesIfOldArchiveIsUnreadable(t *testing.T) {
@@ -173,7 +173,7 @@ func TestMergeSettings_KeepsWhatIsNotNamed(t *testing.T) {
 func TestCreate_PlanSaysWhenRecoveryFollows(t *testing.T) {
 	d := newDesk(t)
 	d.session.DryRun = true
-	d.expect(d.create(), "Recovery +automatic: within a minute if most instances are terminated, and after five minutes if")
-	d.expect(d.create("Settings=ETCD_APPLIANCE_RECOVER_AFTER=10m"), "Recovery +automatic: 10m after most")
+	d.expect(d.create(), "Recovery +automatic: starts within a minute if most instances are terminated, or after five minutes if")
+	d.expect(d.create("Settings=ETCD_APPLIANCE_RECOVER_AFTER=10m"), "Recovery +automatic: starts 10m after most")
 	d.expect(d.create("OnQuorumLoss=wait"), "Recovery +manual")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
@@ -101,7 +102,7 @@ func (d *deletion) check(ctx context.Context) error {
 	k := d.stack
 	switch {
 	case k.parameters["ActiveRegions"] != "":
-		return refuse("see docs/group.md#uninstall", "%s has members in several regions, whose quorum and archive this command cannot check", k.name)
+		return refuse("see "+docs.Pages+"group.md#uninstall", "%s has members in several regions, whose quorum and archive this command cannot check", k.name)
 	case k.parameters["DeletionProtection"] == "on" && d.group != nil:
 		return refuse("run etcd-appliance update --stack "+k.name+" --set DeletionProtection=off first", "%s has DeletionProtection", k.name)
 	case k.isBusy() && k.is("UPDATE_"):
@@ -115,7 +116,7 @@ func (d *deletion) check(ctx context.Context) error {
 		return nil
 	case d.group.isEmpty(): // only the archive is left to check
 	case d.left.bucket == "":
-		return refuse("take a snapshot (docs/backups.md#snapshots-without-an-archive), and add --force or --purge", "%s has no archive, so all its data would be lost", k.name)
+		return refuse("take a snapshot, then add --force or --purge: "+docs.Pages+"backups.md#snapshots-without-an-archive", "%s has no archive, so all its data would be lost", k.name)
 	case !k.isMonitored():
 		return refuse("check the archive with etcd-appliance archive verify --stack "+k.name+forceHint, "without CloudWatch, the state of the archive is unknown")
 	}
@@ -143,7 +144,7 @@ func (d *deletion) newestArchived(ctx context.Context) (*archive.Plan, error) {
 		err = errors.New(list(plan.Missing()))
 	}
 	if err != nil {
-		return nil, refuse("see etcd-appliance archive list --stack "+d.stack.name+forceHint, "the archive cannot bring all data back: %w", err)
+		return nil, refuse("see etcd-appliance archive list --stack "+d.stack.name+forceHint, "the archive cannot restore all data: %w", err)
 	}
 	return plan, nil
 }
@@ -171,7 +172,7 @@ func (d *deletion) describePlan() {
 		return "Keeps"
 	})
 	if d.left.bucket == "" || d.left.owns(d.left.bucket) {
-		d.Show("Loses", "ALL DATA, for good")
+		d.Show("Loses", "ALL DATA, permanently")
 	}
 }
 
@@ -230,7 +231,7 @@ func (d *deletion) distrustRole(ctx context.Context) error {
 	for _, key := range []string{d.left.key, d.overrides["AuthorityKeyArn"]} {
 		switch err := d.distrust(ctx, d.stack, key); {
 		case hasCode(err, "AccessDeniedException"): // no other attempt would succeed, and --purge must stay possible
-			d.say("warning: remove the role %s from the policy of the CA key: docs/security.md#the-key-of-a-deleted-cluster: %v", d.stack.resources["Role"], err)
+			d.say("warning: remove the role %s from the policy of the CA key (%v): "+docs.Pages+"security.md#the-key-of-a-deleted-cluster", d.stack.resources["Role"], err)
 		case err != nil:
 			return refuse("run the command again", "%s is deleted, but its CA key may still trust a role of the same name: %w", d.stack.name, err)
 		}
@@ -252,7 +253,7 @@ func (d *deletion) awaitArchived(ctx context.Context) error {
 func archivedSince(a *status.Archive, since time.Time) error {
 	switch {
 	case a == nil:
-		return errors.New("no leader reports on the archive")
+		return errors.New("no leader has reported the state of the archive")
 	case a.Error != "":
 		return errors.New(a.Error)
 	case a.Complete == nil || a.Complete.Before(since):
@@ -326,5 +327,5 @@ func (d *deletion) showKept() {
 		d.say("To bring it back with its data:\n  etcd-appliance create %s", name)
 		d.say("After 90 days, CloudFormation no longer lists the stack and its settings. Then run:\n  etcd-appliance create %s%s", name, all.flags(" \\\n    "))
 	}
-	d.say("To delete all that is left, within 90 days:\n  etcd-appliance delete --stack %s --purge", name)
+	d.say("To delete the archive and everything else that was kept, run within 90 days:\n  etcd-appliance delete --stack %s --purge", name)
 }

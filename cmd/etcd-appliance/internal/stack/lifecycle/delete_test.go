@@ -53,7 +53,7 @@ func TestDelete_RefusesAndChangesNothing(t *testing.T) {
 		"canceled":                     {spoil: func(d *desk) { d.session.Yes, d.session.In = false, strings.NewReader("y\n") }},
 		"may not be archived: S3 down": {spoil: func(d *desk) { d.archiveError.Store("S3 down") }},
 		"the archive is behind":        {spoil: func(d *desk) { d.archiveLag.Store(int64(time.Hour)) }},
-		"cannot bring all data back": {spoil: func(d *desk) {
+		"cannot restore all data": {spoil: func(d *desk) {
 			_, err := s3.NewFromConfig(d.session.aws, forS3).DeleteObject(d.Context(), &s3.DeleteObjectInput{Bucket: aws.String(d.stack().retained().bucket), Key: aws.String(snapshot)})
 			d.must(err)
 		}},
@@ -133,8 +133,8 @@ func TestDelete_FailsIfArchiveIsIncompleteAfterMembersStop(t *testing.T) {
 		_, err := s3.NewFromConfig(d.session.aws, forS3).DeleteObject(d.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String(snapshot)})
 		d.must(err)
 	}}
-	d.expect(d.delete(Deletion{}), "!the stack is not deleted: the archive cannot bring all data back.*archive list")
-	d.expect(d.delete(Deletion{}), "!^the archive cannot bring all data back.*--force")
+	d.expect(d.delete(Deletion{}), "!the stack is not deleted: the archive cannot restore all data.*archive list")
+	d.expect(d.delete(Deletion{}), "!^the archive cannot restore all data.*--force")
 	d.put(bucket, snapshot)
 	d.expect(d.delete(Deletion{}), "prod is deleted")
 }

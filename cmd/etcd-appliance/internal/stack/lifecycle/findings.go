@@ -31,7 +31,8 @@ func (f *findings) skip(format string, args ...any) {
 // object refuses a plan for a reason that the operator may know better.
 func (f *findings) object(hint, format string, args ...any) error {
 	if !f.force {
-		return refuse(hint+"; if you mean it, add --force", format, args...)
+		// A hint can end in a link, which a terminal would extend to any punctuation behind it.
+		return refuse(hint+" (to continue anyway, add --force)", format, args...)
 	}
 	f.warn(format, args...)
 	return nil
@@ -76,7 +77,7 @@ func etcdArgsOf(settings string) (args, ignored []string) {
 func (f *findings) checkEtcdArgs(settings string, minors ...states.MinorVersion) error {
 	args, ignored := etcdArgsOf(settings)
 	if len(ignored) > 0 {
-		f.warn("etcd does not get %s: use --etcd-arg, or add --env ETCD_APPLIANCE_PASS_ETCD_ENV=true", list(ignored))
+		f.warn("%s is not passed to etcd: use --etcd-arg, or add --env ETCD_APPLIANCE_PASS_ETCD_ENV=true", list(ignored))
 	}
 	if len(args) == 0 {
 		return nil
@@ -124,7 +125,7 @@ func (f *findings) checkInstalled(version string, installed []string) error {
 		return f.object("change --etcd-version or --release", "the release has etcd %s, and not %s", list(installed), version)
 	case exact == states.Version{} || installed[i] == version:
 	case installed[i] == minor.String():
-		f.warn("a release has one patch of etcd %s, which runs even if it is not %s", minor, version)
+		f.warn("a release contains one patch version of etcd %s, which runs even if it is not %s", minor, version)
 	default:
 		return f.object("use --etcd-version "+minor.String(), "the release has etcd %s, and not %s", installed[i], version)
 	}

@@ -20,7 +20,7 @@ var parameterFlags = []struct{ flag, parameter, usage string }{
 	{"volume-throughput", "VolumeThroughput", "throughput of each data volume in `MiB/s` (125 in a new cluster)"},
 	{"etcd-version", "EtcdVersion", "`version` of etcd (3.7 in a new cluster)"},
 	{"subnets", "Subnets", "comma-separated subnet `IDs` (one in each availability zone in a new cluster)"},
-	{"client-security-group", "ClientSecurityGroup", "`ID` of the clients' security group (a new cluster then admits no address range)"},
+	{"client-security-group", "ClientSecurityGroup", "`ID` of the clients' security group (a new cluster then allows no CIDR range by default)"},
 	{"vpc", "VpcId", ""}, // only for create
 }
 
@@ -29,7 +29,7 @@ func (r *Request) AddCreateFlags(flags *pflag.FlagSet) {
 	r.addFlags(flags, "(default: built from this program's source)")
 	flags.String("vpc", "", "`ID` of the VPC (default: the subnets', or the default VPC)")
 	cli.Selects.Set(flags, "vpc")
-	flags.StringArrayVar(&r.Tags, "tag", nil, "tag of the stack, as `KEY=VALUE`; repeatable")
+	flags.StringArrayVar(&r.Tags, "tag", nil, "stack tag, as `KEY=VALUE`; repeatable")
 }
 
 // AddUpdateFlags adds the flags of update.
@@ -46,12 +46,12 @@ func (r *Request) addFlags(flags *pflag.FlagSet, release string) {
 		}
 	}
 	cli.Selects.Set(flags, "client-security-group") // an unset variable would admit the whole VPC, or nobody
-	flags.StringArrayVar(&r.EtcdArgs, "etcd-arg", nil, "flag of etcd, as `--NAME[=VALUE]`; an empty value removes it; repeatable")
-	flags.StringArrayVar(&r.Env, "env", nil, "variable of the daemon, as `NAME=VALUE`; an empty value removes it; repeatable")
+	flags.StringArrayVar(&r.EtcdArgs, "etcd-arg", nil, "etcd flag, as `--NAME[=VALUE]`; an empty value removes it; repeatable")
+	flags.StringArrayVar(&r.Env, "env", nil, "environment variable of the daemon, as `NAME=VALUE`; an empty value removes it; repeatable")
 	flags.StringVar(&r.Image, "image", "", "`AMI` ID, or latest for the newest Amazon Linux")
 	flags.StringVar(&r.Release, "release", "", "`file`, https:// or s3:// URL of a release "+release)
-	flags.StringArrayVar(&r.Set, "set", nil, "any parameter of the template, as `NAME=VALUE`; repeatable")
-	flags.BoolVar(&r.Force, "force", false, "continue although a check objects to the settings or the cluster's health")
+	flags.StringArrayVar(&r.Set, "set", nil, "any stack parameter, as `NAME=VALUE`; repeatable")
+	flags.BoolVar(&r.Force, "force", false, "continue even if a check of the settings or of the cluster's health fails")
 }
 
 // WithParameters adds the parameters that have dedicated flags, once those are parsed.

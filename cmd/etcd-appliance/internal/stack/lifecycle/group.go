@@ -15,6 +15,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -149,7 +150,7 @@ func (s *Session) checkNoMigration(ctx context.Context, k *stack, g *group) erro
 	case claim.IsGroupOnly(), claim.Exists != states.Yes && k.parameters["Join"] == "":
 		return nil
 	}
-	return refuse("end it with etcd-appliance migrate finish or migrate leave: docs/migrate.md", "the migration of %s %w", k.name, errMigrates)
+	return refuse("end it with etcd-appliance migrate finish or migrate leave: "+docs.Pages+"migrate.md", "the migration of %s %w", k.name, errMigrates)
 }
 
 var errMigrates = errors.New("is not finished")

@@ -10,6 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 // instanceType is what EC2 knows about a type in this region.
@@ -29,7 +31,7 @@ func (s *Session) instanceType(ctx context.Context, name string) (t instanceType
 	client := ec2.NewFromConfig(s.aws)
 	out, err := client.DescribeInstanceTypes(ctx, &ec2.DescribeInstanceTypesInput{InstanceTypes: []types.InstanceType{types.InstanceType(name)}})
 	if hasCode(err, "InvalidInstanceType") || err == nil && len(out.InstanceTypes) != 1 {
-		return t, refuse("choose another with --instance-type: docs/group.md#sizing", "%s has no instance type %q", s.aws.Region, name)
+		return t, refuse("choose another with --instance-type: "+docs.Pages+"group.md#sizing", "%s has no instance type %q", s.aws.Region, name)
 	} else if err != nil {
 		return t, fmt.Errorf("read the instance type: %w", err)
 	}

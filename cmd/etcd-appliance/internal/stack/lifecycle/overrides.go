@@ -88,7 +88,7 @@ func (s *Session) storedOverrides(ctx context.Context, k *stack, zone string) (p
 // describeOverrides shows what create will use instead of the stack's parameters, and which clients that locks out.
 func (d *deletion) describeOverrides() {
 	for _, name := range d.overrides.names() {
-		d.Show("Keeps", "%s=%s, as the group's tags have it", name, d.overrides[name])
+		d.Show("Keeps", "%s=%s, the value in the group's tags", name, d.overrides[name])
 	}
 	if d.group.tag(effects.PlainHTTPTag) == effects.PlainHTTPAllowed {
 		d.Show("Warning", "clients can still use plain HTTP, which a new cluster refuses")

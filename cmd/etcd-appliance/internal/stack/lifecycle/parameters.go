@@ -142,7 +142,7 @@ func (r *Request) asked(t *template, current parameters) (p parameters, err erro
 		p[name] = value
 	}
 	if _, hasSource := p["Source"]; hasSource && (r.Release != "" || p["SourceSha256"] == "") {
-		return nil, refuse("use either --release, or both Source and SourceSha256", "the release is not clear")
+		return nil, refuse("use either --release, or both Source and SourceSha256", "the release is specified twice, or only in part")
 	}
 	if len(r.Env)+len(r.EtcdArgs) > 0 {
 		settings, isSet := p["Settings"]

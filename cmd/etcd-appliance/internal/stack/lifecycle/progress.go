@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -19,16 +20,21 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // event is a line of progress, from the stack, the group or a daemon.
 type event struct {
 	at        time.Time
 	who, what string
+	kind      string // the type of a resource, whose logical ID is who
 	isFault   bool
 	// failsLaunch says that a new instance has given up.
 	failsLaunch bool
 }
+
+// subject returns who or what the event is about.
+func (e *event) subject() string { return describeResource(e.who, e.kind) }
 
 // autoScaling is who reports that EC2 has refused an instance.
 const autoScaling = "Auto Scaling"
@@ -84,7 +90,7 @@ func (s *Session) catchUp(ctx context.Context, p *progress) error {
 			continue
 		}
 		p.seen = append(p.seen, e)
-		s.say("%s  %s: %s", e.at.Format(time.TimeOnly), e.who, events.Printable(e.what))
+		s.say("%s  %s: %s", e.at.Format(time.TimeOnly), e.subject(), events.Printable(e.what))
 	}
 	return nil
 }
@@ -116,11 +122,14 @@ func (s *Session) stackEvents(ctx context.Context, k *stack) (list []event, sinc
 func eventOf(from *types.StackEvent) (e event, matters bool) {
 	state, reason := string(from.ResourceStatus), aws.ToString(from.ResourceStatusReason)
 	e = event{at: aws.ToTime(from.Timestamp).UTC(), who: aws.ToString(from.LogicalResourceId), what: strings.ToLower(strings.ReplaceAll(state, "_", " "))}
+	e.kind = aws.ToString(from.ResourceType)
 	switch {
 	case strings.HasSuffix(reason, " cancelled"): //nolint:misspell // follows the failure of another resource; another text only adds a line
 		return e, false
 	case strings.HasSuffix(state, "_FAILED"):
 		e.what, e.isFault = e.what+": "+reason, true
+	case e.who == nameGuard:
+		return e, false
 	case from.ResourceStatus == types.ResourceStatusDeleteSkipped:
 		e.what = "kept"
 	case strings.HasSuffix(state, "_IN_PROGRESS"):
@@ -162,12 +171,21 @@ func (s *Session) failedLaunches(ctx context.Context, k *stack, since time.Time)
 	return list
 }
 
+// totalLoss matches how a daemon says that a cluster has lost all instances. It cannot know that the
+// cluster was deleted on purpose, and that create is bringing it back.
+var totalLoss = regexp.MustCompile(`(` + string(states.AllLost) + `: )?TOTAL LOSS: [^:]*: `)
+
 // daemonEvents ignores errors too: the log group does not exist before the first instance has booted.
-func (s *Session) daemonEvents(ctx context.Context, k *stack, since time.Time) (list []event) {
+func (s *Session) daemonEvents(ctx context.Context, k *stack, since time.Time) []event {
 	if !k.isMonitored() {
 		return nil
 	}
 	sent, _ := s.logOf(k).Events(ctx, since, 1000)
+	return progressOf(sent, k.is("CREATE_"))
+}
+
+// progressOf converts the events of daemons. A new stack has no outage to report.
+func progressOf(sent []events.Event, isCreation bool) (list []event) {
 	for i, e := range sent {
 		isCleared := slices.ContainsFunc(sent[i:], func(later events.Event) bool { return later.Kind == events.Cleared && later.Report == e.Report })
 		failsLaunch := e.What == "the installation failed" || strings.HasPrefix(e.What, "abandon the launch") // see install.sh and states.CompleteHook
@@ -176,7 +194,13 @@ func (s *Session) daemonEvents(ctx context.Context, k *stack, since time.Time) (
 		if e.Kind == events.Cleared {
 			text = "cleared: " + text
 		}
-		list = append(list, event{e.Time.UTC(), cmp.Or(e.Instance, "operator"), text, isFault, failsLaunch})
+		if isCreation {
+			if e.What == events.OutageBeforeRestore || e.Kind == events.Cleared && e.Report == states.AllLost {
+				continue
+			}
+			text = totalLoss.ReplaceAllLiteralString(text, "an earlier cluster of this name has no instances left: ")
+		}
+		list = append(list, event{at: e.Time.UTC(), who: cmp.Or(e.Instance, "operator"), what: text, isFault: isFault, failsLaunch: failsLaunch})
 	}
 	return list
 }
@@ -196,12 +220,12 @@ func (p *progress) failure(hint string) error {
 	var shown []string
 	for _, e := range faults {
 		if !slices.Contains(shown, e.what) && len(shown) < 4 {
-			text += fmt.Sprintf("\n%s: %s: %s", label, e.who, events.Printable(e.what))
+			text += fmt.Sprintf("\n%s: %s: %s", label, e.subject(), events.Printable(e.what))
 			shown, label = append(shown, e.what), "later"
 		}
 	}
 	if len(faults) == 0 {
-		text += "\ncause: " + cmp.Or(aws.ToString(p.stack.StackStatusReason), "CloudFormation names none")
+		text += "\ncause: " + cmp.Or(aws.ToString(p.stack.StackStatusReason), "CloudFormation gives no reason")
 	} else if first := faults[0]; first.who == "Group" && strings.Contains(first.what, "signal") { // another text only loses this hint
 		hint = "if no daemon has sent an event, check that the subnets reach AWS and that the image has the AWS CLI; etcd-appliance logs INSTANCE shows its console; " + hint
 	}

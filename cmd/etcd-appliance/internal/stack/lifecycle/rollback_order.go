@@ -276,7 +276,7 @@ func (r *rollback) end(ctx context.Context, g *group, in *astypes.Instance) (err
 		return fmt.Errorf("terminate %s: %w", id, err)
 	}
 	r.ended = append(r.ended, id)
-	r.say("Terminating %s first, because it is no healthy voter.", id)
+	r.say("Terminating %s first, because it is not a healthy voter.", id)
 	return nil
 }
 

@@ -53,7 +53,7 @@ func (d *desk) leaveUpdate(set ...string) {
 	d.badStays.Store(true)
 	ctx, interrupt := context.WithCancel(d.Context())
 	defer interrupt()
-	d.session.Out = actAt{&d.out, "LaunchTemplate: update complete", interrupt}
+	d.session.Out = actAt{&d.out, "(LaunchTemplate): update complete", interrupt}
 	d.expect(d.session.Update(ctx, &Request{Name: "prod", Set: set}), "!interrupted")
 	d.session.Out = &d.out
 	d.must(d.session.await(d.Context(), func(context.Context) (bool, error) { return len(d.group().instancesIn("Pending:Wait")) > 0, nil }))

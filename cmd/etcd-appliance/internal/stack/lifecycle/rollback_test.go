@@ -14,7 +14,7 @@ func (d *desk) interruptedUpdate(assignment string) {
 	d.holds.Store(true)
 	ctx, interrupt := context.WithCancel(d.Context())
 	defer interrupt()
-	d.session.Out = actAt{&d.out, "LaunchTemplate: update complete", interrupt}
+	d.session.Out = actAt{&d.out, "(LaunchTemplate): update complete", interrupt}
 	d.expect(d.session.Update(ctx, &Request{Name: "prod", Set: []string{assignment}}), "!interrupted")
 	d.session.Out = &d.out
 }
@@ -105,5 +105,5 @@ func TestCreate_KeepsTheImageOfItsPredecessor(t *testing.T) {
 	d.expect(d.create(), "Ami=ami-0a")
 	d.expect(d.create("InstanceType=m6g.large"), "!--image latest")
 	d.expect(d.create("Settings=ETCD_APPLIANCE_ETCD_ARG=--quota-backend-bytes=8"), "!NOSPACE")
-	d.expect(d.create("EtcdVersion=3.6.5"), "Warning +a release has one patch of etcd 3.6")
+	d.expect(d.create("EtcdVersion=3.6.5"), "Warning +a release contains one patch version of etcd 3.6")
 }

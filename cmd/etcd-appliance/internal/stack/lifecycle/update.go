@@ -21,6 +21,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 )
 
@@ -193,7 +194,10 @@ func (u *update) planParameters(context.Context) (err error) {
 	u.parameters = p
 	for _, name := range fixed {
 		if was, isKnown := before[name]; isKnown && was != p[name] && was != "none" {
-			return refuse("create another cluster, and move the data: docs/migrate.md", "%s cannot change, because the cluster's data depends on it", name)
+			if name == "StackVersion" {
+				name = "the cluster's name (StackVersion)"
+			}
+			return refuse("create another cluster, and move the data: "+docs.Pages+"migrate.md", "%s cannot change, because the cluster's data depends on it", name)
 		}
 	}
 	return nil
@@ -284,7 +288,7 @@ func (u *update) checkChanges(ctx context.Context) error {
 	}
 	before, after := imageOf(u.stack.Parameters), imageOf(u.changes.parameters)
 	if _, isAsked := u.asked["Ami"]; before != after && after != "" && !isAsked && !u.takesNewImage() {
-		return refuse("add --image latest to take it, or --release "+OwnRelease+" for a release and a template that keep the image",
+		return refuse("add --image latest to accept that, or --release "+OwnRelease+" for a release and a template that keep the image",
 			"the template of %s is older, and any update would replace its image %s with %s", u.stack.name, before, after)
 	}
 	if err := u.checkCapacity(ctx); err != nil {
@@ -422,7 +426,7 @@ func (u *update) objectionTo(v *status.Survey, since time.Time) error {
 	case v.Here.Group.Desired < u.parameters.size():
 		return fmt.Errorf("the group has a desired capacity of %d", v.Here.Group.Desired)
 	case wanted != "" && slices.ContainsFunc(v.Members, isBehind):
-		return fmt.Errorf("not all members run etcd %s: docs/upgrading.md#preconditions", wanted)
+		return fmt.Errorf("not all members run etcd %s: "+docs.Pages+"upgrading.md#preconditions", wanted)
 	}
 	return nil
 }

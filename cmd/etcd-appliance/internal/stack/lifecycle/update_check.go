@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -90,9 +91,9 @@ func (u *update) checkVersion(context.Context) error {
 	}
 	switch {
 	case minor.Less(running):
-		return u.object("see docs/upgrading.md for a downgrade", "the cluster runs etcd %s, and an update cannot take it back to %s", running, minor)
+		return u.object("for a downgrade, see "+docs.Pages+"upgrading.md", "the cluster runs etcd %s, and an update cannot take it back to %s", running, minor)
 	case minor != running.Next():
-		return u.object("use --etcd-version "+running.Next().String()+" first", "etcd %s is more than one step from %s, which the cluster runs", minor, running)
+		return u.object("use --etcd-version "+running.Next().String()+" first", "etcd %s is more than one upgrade step from %s, which the cluster runs", minor, running)
 	}
 	return u.checkInstalled(running.String(), u.installed()) // a new member joins with the cluster's version
 }
@@ -106,7 +107,7 @@ func (u *update) checkSettings(ctx context.Context) error {
 		return err
 	}
 	if u.changed("Settings") && !u.runsThisRelease() {
-		u.skip("the settings by the instances' own release: they were checked as etcd-appliance %s reads them", u.Version)
+		u.skip("whether the release on the instances accepts the settings: they were checked with etcd-appliance %s", u.Version)
 	}
 	oldArgs, oldIgnored := etcdArgsOf(u.stack.parameters["Settings"])
 	if args, ignored := etcdArgsOf(u.parameters["Settings"]); slices.Equal(args, oldArgs) && slices.Equal(ignored, oldIgnored) && !u.changed("EtcdVersion") {
@@ -201,7 +202,7 @@ func (u *update) checkJoin(ctx context.Context) error {
 	if u.stack.parameters["Join"] != "" || err != nil {
 		return err
 	}
-	return u.object("create a new cluster for a migration: docs/migrate.md", "%s is a cluster of its own, so it cannot join another", u.stack.name)
+	return u.object("create a new cluster for a migration: "+docs.Pages+"migrate.md", "%s is a cluster of its own, so it cannot join another", u.stack.name)
 }
 
 // checkHealth refuses to replace the instances of a cluster in trouble, unless that is the cure. It

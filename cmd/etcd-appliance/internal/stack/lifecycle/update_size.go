@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -43,7 +44,7 @@ func (u *update) checkSizeAgain(ctx context.Context) (err error) {
 func (u *update) checkScaleIn(ctx context.Context, from int) error {
 	switch to := u.parameters.size(); {
 	case to < states.Quorum(from):
-		return refuse("choose a larger size with --instances: docs/operations.md#scale", "%d instances are no quorum of the current %d", to, from)
+		return refuse("choose a larger size with --instances: "+docs.Pages+"operations.md#scale", "%d instances are too few for a quorum of the current %d", to, from)
 	case to >= from || !u.stack.isMonitored():
 		return nil
 	}

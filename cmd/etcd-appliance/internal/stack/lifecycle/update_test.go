@@ -96,14 +96,14 @@ func TestUpdate_RefusesWhatEndangersData(t *testing.T) {
 	// An update that is not refused would hang the test, so fail as soon as it prints its plan.
 	d.session.Out = actAt{&d.out, "Sets ", func() { t.Fatalf("it shows a plan:\n%s", &d.out) }}
 	for want, r := range map[string]Request{
-		"StackVersion cannot change":        set("StackVersion=other"),
-		"HostedZone cannot change":          set("HostedZone=example.org"),
-		"ArchiveBucket cannot change":       set("ArchiveBucket=none"),
-		"removes the CA key":                set("Tls=off"),
-		"no quorum of the current 5":        set("InstanceCount=1"),
-		"only a healthy cluster can shrink": set("InstanceCount=3"),
-		"migration of prod is not finished": set("Join="),
-		"--release self --image latest":     set("InstanceType=m6g.large"),
+		"name .StackVersion. cannot change":     set("StackVersion=other"),
+		"HostedZone cannot change":              set("HostedZone=example.org"),
+		"ArchiveBucket cannot change":           set("ArchiveBucket=none"),
+		"removes the CA key":                    set("Tls=off"),
+		"too few for a quorum of the current 5": set("InstanceCount=1"),
+		"only a healthy cluster can shrink":     set("InstanceCount=3"),
+		"migration of prod is not finished":     set("Join="),
+		"--release self --image latest":         set("InstanceType=m6g.large"),
 	} {
 		d.expect(d.update(r), "!"+want)
 	}
@@ -120,7 +120,7 @@ func TestUpdate_CountsInstancesThatWereAddedOutsideTheStack(t *testing.T) {
 	d.session.DryRun = true
 	d.expect(d.update(set("InstanceCount=1")), "keeps its desired capacity of 5.*Nothing to change")
 	d.expect(d.update(set("ClientCidr2=10.1.0.0/16")), "keeps its desired capacity of 5.*dry run")
-	d.expect(d.update(set("InstanceType=m7i.large")), "!1 instances are no quorum of the current 5")
+	d.expect(d.update(set("InstanceType=m7i.large")), "!1 instances are too few for a quorum of the current 5")
 	d.expect(d.update(set("InstanceCount=3")), "!only a healthy cluster can shrink")
 	d.expect(d.typed("--instances=5 --instance-type=m7i.large --force"), "InstanceCount from 1 to 5.*dry run")
 	d.scale(0)
@@ -131,7 +131,7 @@ func TestUpdate_RefusesWhatHasBecomeUnsafeDuringThePrompt(t *testing.T) {
 	d := newDesk(t)
 	d.running("InstanceCount=1", "Tls=off", "CloudWatch=off")
 	d.session.Out = actAt{&d.out, "are all replaced", func() { d.scale(5) }}
-	d.expect(d.update(set("InstanceType=m7i.large")), "!are all replaced.*no quorum of the current 5")
+	d.expect(d.update(set("InstanceType=m7i.large")), "!are all replaced.*too few for a quorum of the current 5")
 	if k := d.stack(); k.LastUpdatedTime != nil {
 		t.Errorf("the stack is %s", k.StackStatus)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -58,13 +59,13 @@ func riskOf(setting string, c *config.Config) string {
 	case setting == "on-total-loss" && c.OnTotalLoss == states.HaltOnTotalLoss:
 		return "after a total loss, the cluster stays down until an operator restores it"
 	case setting == "recover-after" && c.RecoverAfter < 15*time.Second:
-		return "below 15s, a daemon can replace the cluster on outdated facts"
+		return "below 15s, a daemon may recover the cluster based on outdated information"
 	case setting == "archive-interval" && c.ArchiveInterval > time.Minute:
-		return "a total loss costs the writes of that long, and the alarm archive-stale fires above two minutes"
+		return "if all instances are lost, so are the writes of that interval, and the alarm archive-stale fires above two minutes"
 	case setting == "stop-grace" && c.StopGrace >= time.Minute:
 		return "systemd kills the daemon after a minute"
 	case setting == "address" && c.Address == config.PublicAddress:
-		return "the stack's security group does not admit the members' public addresses: docs/regions.md"
+		return "the stack's security group does not admit the members' public addresses: " + docs.Pages + "regions.md"
 	case setting == "archive-kms-key" && c.ArchiveKey != "":
 		return "nothing is archived unless the instance role has kms:GenerateDataKey and kms:Decrypt for it, as from ManagedPolicies"
 	case setting == "config" && c.ConfigFile != "":
@@ -104,7 +105,7 @@ func (s *Session) checkVariables(ctx context.Context, f *findings, earlier strin
 		case wasSet && was == after[name]:
 			continue
 		case flag == nil && strings.HasPrefix(name, "AWS_"):
-			f.warn("%s changes how the daemon reaches AWS, which the instance role and the metadata service provide; user data keeps no secret", name)
+			f.warn("%s changes how the daemon reaches AWS, which the instance role and the metadata service provide; user data is not a safe place for secrets", name)
 			continue
 		case flag == nil:
 			continue
@@ -140,7 +141,7 @@ func (f *findings) checkSetting(name, setting, value string, p parameters) error
 	case fixedSettings[setting] != "" && !isStackDefault(setting, value):
 		return f.object("leave it out", "%s cannot be %q in a stack: %s", name, value, fixedSettings[setting])
 	case slices.Contains(certificateSettings, setting) && value != "" && p["Tls"] == "on":
-		return f.object("certificate files need a stack with Tls=off: docs/identity.md#in-the-stack", "%s conflicts with the certificates from the stack's CA key", name)
+		return f.object("certificate files need a stack with Tls=off: "+docs.Pages+"identity.md#in-the-stack", "%s conflicts with the certificates from the stack's CA key", name)
 	}
 	return nil
 }
