@@ -37,6 +37,7 @@ TLS, an archive, both lifecycle hooks, the instance maintenance policy and the
 alarms. The flags that begin with --no- turn parts off. Requests take 100 to
 300 ms, as on AWS.`,
 		Example: `  etcd-appliance-dev cloud --size 5
+  etcd-appliance-dev cloud --group prod --hosted-zone etcd-prod.internal
   etcd-appliance-dev cloud --no-tls --no-archive
   etcd-appliance-dev cloud --no-instances`,
 		Args: cobra.NoArgs,
@@ -140,7 +141,7 @@ func (c *cloudFlags) add(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	text := func(s string) (string, error) { return filepath.Abs(s) }
 	config.AddSetting(flags, "etcd-dir", &c.etcdDir, "", config.Optional(text)).Usage = "directory with X.Y/etcd (default: that of this release or checkout, or the etcd on PATH, or it is built)"
-	config.AddSetting(flags, "etcd-version", &c.etcdVersion, "", config.Optional(config.ParseMinor)).Usage = "minor to run (default: the newest in --etcd-dir)"
+	config.AddSetting(flags, "etcd-version", &c.etcdVersion, "", config.Optional(config.ParseMinor)).Usage = "minor version to run (default: the newest in --etcd-dir)"
 	config.AddSetting(flags, "dir", &c.dir, "", config.Optional(text)).Usage = "directory for disks and logs (default: a temporary one)"
 	config.AddSetting(flags, "daemon", &c.daemon, "", config.Optional(config.ParsePath)).Usage = "program to run on the instances, such as an older build or a script that runs a container (default: the etcd-appliance of this release or checkout, beside this program, or on PATH)"
 }

@@ -24,10 +24,10 @@ func newDemoCommand() *cobra.Command {
 are processes of the daemon with real etcd beside them. Like the default stack, it has
 TLS, an archive, lifecycle hooks and an instance maintenance policy.
 Then kill, terminate, scale out, scale in and upgrade, while a client writes.
-At last, terminate all instances at once: the cluster comes back from its archive.
+Finally, terminate all instances at once: the cluster comes back from its archive.
 
-The upgrade needs the servers of two successive minors. The demo takes two minutes. It fails
-if an acknowledged write is lost, or if DNS is wrong at the end.`,
+The upgrade needs the servers of two successive minor versions. The demo takes two minutes.
+It fails if an acknowledged write is lost, or if DNS is wrong at the end.`,
 		Example: "  etcd-appliance-dev demo\n  etcd-appliance-dev demo --keep --etcd-version 3.6",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -41,6 +41,7 @@ if an acknowledged write is lost, or if DNS is wrong at the end.`,
 				return err
 			}
 			o := demo.Options{Rig: c.stack(options), Size: c.size, Plain: plain, Film: film, Out: cmd.OutOrStdout()}
+			o.Rig.Group, o.Rig.Zone = "prod", "etcd-prod.internal" // as in the manual
 			if before, ok := c.before(options.EtcdDir); ok {
 				o.Rig.EtcdVersion, o.To = before, options.EtcdVersion
 			}
@@ -62,8 +63,8 @@ if an acknowledged write is lost, or if DNS is wrong at the end.`,
 	cmd.Flags().IntVar(&c.size, "cluster-size", 3, "number of instances at the start")
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep the cluster running at the end, and print commands to try")
 	cmd.Flags().BoolVar(&plain, "plain", false, "print lines with times, also on a terminal")
-	cmd.Flags().StringVar(&film, "film", "", "file for a moving picture (SVG) of the demo, which is then not shown")
-	cmd.Flags().StringVar(&install, "install", "", "shell command that installs the next minor in --etcd-dir, while the demo begins with the newest one")
+	cmd.Flags().StringVar(&film, "film", "", "write the demo to this file as an animated SVG, instead of showing it")
+	cmd.Flags().StringVar(&install, "install", "", "shell command that installs the next minor version in --etcd-dir, while the demo begins with the newest one")
 	return cmd
 }
 

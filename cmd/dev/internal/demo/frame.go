@@ -8,6 +8,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // scene is the data of a frame.
@@ -107,14 +108,14 @@ func (s *scene) instances(width int) []line {
 	}
 	state := map[string]string{}
 	for _, d := range s.decisions {
-		state[d.Instance] = d.To
+		state[d.Instance] = states.State(d.To).Activity()
 	}
 	row := func(id, address, ec2, daemon string) string {
 		text := fmt.Sprintf("  %-*.*s  ", idWidth, idWidth, id)
 		if width < narrow {
 			return text + fmt.Sprintf("%-13s  ", ec2)
 		}
-		return text + fmt.Sprintf("%-15s  %-13s  %-19s  ", address, ec2, daemon)
+		return text + fmt.Sprintf("%-15s  %-13s  %-21s  ", address, ec2, daemon)
 	}
 	lines := []line{{{dim, row("instance", "address", "EC2", "daemon") + "etcd"}}}
 	for _, i := range s.view.Instances {

@@ -18,7 +18,7 @@ func (p *play) program(n int, from, to string, installs bool) []acts.Act {
 		program = append(program, acts.Act{Title: title, Size: n, Trigger: p.awaitInstallation, Timeout: 15 * time.Minute})
 	}
 	if to != "" {
-		title := fmt.Sprintf("upgrade etcd %s to %s, one after the other", from, to)
+		title := fmt.Sprintf("upgrade etcd %s to %s, one member at a time", from, to)
 		program = append(program, acts.Act{Title: title, Size: n, Minor: to, Trigger: func(context.Context) error { return p.rig.Want(to) }})
 	}
 	loss := acts.LoseAll(p.rig, n, p.archiveAll)
@@ -121,6 +121,6 @@ func (p *play) checks(ctx context.Context, size int) []check {
 		{"every acknowledged key can be read from each member", p.writer.Verify(ctx, addresses...)},
 		{"the cluster ID never changed until then", p.one},
 		{"the A record and the three SRV records list the members", v.DNSRight()},
-		{"the bootstrap claim has the state formed and names this cluster", v.ClaimRight()},
+		{"the claim in DNS names this cluster, and says that it has formed", v.ClaimRight()},
 	}
 }

@@ -16,7 +16,7 @@ import (
 // busyScene returns the fullest scene that can occur.
 func busyScene() *scene {
 	begun := time.Unix(1795382220, 0)
-	s := &scene{name: "releaseetcd.elephant.example.org", since: 83*time.Second + 400*time.Millisecond, begun: begun, view: &clusterview.View{}}
+	s := &scene{name: "prod.etcd-prod.internal", since: 83*time.Second + 400*time.Millisecond, begun: begun, view: &clusterview.View{}}
 	for n, a := range new(play).program(3, "3.6", "3.7", false) {
 		o := acts.Outcome{Title: a.Title}
 		if n < 5 {
@@ -73,7 +73,7 @@ func TestFrame_ShowsEverythingAtCommonSizes(t *testing.T) {
 		text := escape.ReplaceAllString(s.render(busyScene().frame(size.width, size.height), size.width, size.height), "")
 		for _, want := range []string{
 			"01:23.4", "✓ scale out from 3 to 5", "▸ scale in from 5 to 3", "12.34 s", "59.99 s", "1.51 s\r\n", "leader", "learner", "shutting-down",
-			"A 127.211.254.200 .201 .202 .203 .204   SRV", "claim formed", "12345 keys acknowledged", "retries 12", "i-0362259904816818c: lists member", "Running → LeadingHousekeeping",
+			"A 127.211.254.200 .201 .202 .203 .204   SRV", "claim formed", "12345 keys acknowledged", "retries 12", "i-0362259904816818c: lists member", "leading: etcd is the leader",
 		} {
 			if !strings.Contains(text, want) {
 				t.Errorf("%dx%d does not show %q:\n%s", size.width, size.height, want, text)

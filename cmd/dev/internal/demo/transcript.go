@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // transcript prints the demo as lines, each with the time since the start.
@@ -80,10 +81,7 @@ func decisionText(d rig.Decision) string {
 	}
 	var b strings.Builder
 	b.WriteString(short(d.Instance) + "  ")
-	if d.From != d.To {
-		b.WriteString(d.From + " → ")
-	}
-	b.WriteString(d.To + ": " + d.Why)
+	b.WriteString(states.State(d.To).Activity() + ": " + strings.TrimPrefix(d.Why, "leader: "))
 	if len(d.Commands) > 0 {
 		b.WriteString("; commands: " + strings.Join(d.Commands, ", "))
 	}
