@@ -15,7 +15,7 @@ func TestGoldenSettingsReference(t *testing.T) {
 		"Every setting of the daemon is a flag of `etcd-appliance run`, an environment variable, and a key in the YAML\n"+
 			"file that `--config` names, in that order of precedence. The key is the flag's name without the leading hyphens,\n"+
 			"and an empty variable counts as unset. In a stack, change a variable with `update --env NAME=VALUE`, unless a\n"+
-			"stack parameter sets it.")
+			"[stack parameter](parameters.md) sets it.")
 	for _, s := range sections {
 		fs := newFlagSet()
 		s.define(fs, &Config{})

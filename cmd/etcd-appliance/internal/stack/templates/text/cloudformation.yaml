@@ -14,30 +14,35 @@ Metadata:
         Parameters: [ArchiveBucket, RestoreFrom]
       - Label: {default: Alarms and logs}
         Parameters: [AlarmEmail, AlarmTopic, CloudWatch, MetricsCidr, WaitForCluster]
-      - Label: {default: Company accounts}
+      - Label: {default: Restricted accounts}
         Parameters: [Settings, PermissionsBoundary, ManagedPolicies, SessionManager, RootDevice, VolumeTag, VolumeTag2, VolumeTag3, DeletionProtection]
       - Label: {default: Several regions}
         Parameters: [ActiveRegions]
 
+# docs/reference/parameters.md shows the comment below a Description after it. Comments are not
+# printed, so they do not count against the size limit of a template.
 Parameters:
   StackVersion:
     Type: String
     AllowedPattern: "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
-    Description: Name of the cluster and first label of its DNS names, such as prod. It cannot be changed
+    Description: Name of the cluster, such as prod. It starts the cluster's DNS names, and cannot be changed
+    # `create` sets it to the name that you give. In CloudFormation, a change fails without effect.
   HostedZone:
     Type: String
     AllowedPattern: "[a-z0-9_-]+(\\.[a-z0-9_-]+)*"
-    Description: Private hosted zone in lower case, without the final dot, such as etcd.internal
+    Description: Name of the private hosted zone, in lower case and without the final dot, such as etcd.internal
+    # `create` sets it to `etcd-NAME.internal`.
   HostedZoneId:
     Type: String
     Default: ""
     AllowedPattern: "[A-Z0-9]*"
     Description: ID of an existing hosted zone with that name. If empty, the stack creates the zone
+    # A zone that the stack has created is retained when the stack is deleted.
   InstanceCount:
     Type: String
     Default: "3"
     AllowedValues: ["1", "3", "5"]
-    Description: Number of members
+    Description: Number of instances. Each runs one etcd member
   EtcdVersion:
     Type: String
     Default: "3.7"
@@ -47,145 +52,166 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "([0-9]+\\.[0-9]+)?"
-    Description: Unused. If set, it must be older than EtcdVersion
+    Description: Not used. If set, it must be older than EtcdVersion
   OnQuorumLoss:
     Type: String
     Default: wait
     AllowedValues: [wait, recover]
-    Description: If most instances are terminated, or fail their status checks for 5 minutes, wait for an operator, or recover, which can lose the last writes
+    Description: What to do if a majority of the instances is terminated, or fails EC2 status checks for 5 minutes. Either wait for an operator, or recover automatically, which can lose the last writes
+    # `create` sets `recover`. Set it while the cluster is healthy, because changing it replaces the
+    # instances.
   Source:
     Type: String
 <% if ReleaseURL %>
     Default: <% ReleaseURL %>
 <% end %>
     AllowedPattern: "[A-Za-z0-9][A-Za-z0-9._:/@%+~=-]+"
-    Description: Release archive to install (https://... or s3://...), or a container image from a registry that needs no login
+    Description: URL of the release to install (https:// or s3://), or a container image from a registry that needs no login
+    # ECR needs a login, so it does not work. `make image` builds an image. A release's own template
+    # can have that release as the default.
   SourceSha256:
     Type: String
 <% if ReleaseSHA256 %>
     Default: "<% ReleaseSHA256 %>"
 <% end %>
     AllowedPattern: "[0-9a-f]{64}|none"
-    Description: SHA-256 checksum of the archive, from SHA256SUMS, or none for a container image
+    Description: SHA-256 checksum of the release, from SHA256SUMS, or none for a container image
+    # It must match, because root unpacks the release over `/`. For an image, pin its digest in
+    # `Source` instead.
   SourceObjectArn:
     Type: String
     Default: "<% ReleaseObject %>"
-    Description: ARN of another object in S3 that the instances may read. Source needs none
+    Description: ARN of an S3 object that the instances may read, in addition to Source
   ImageId:
     Type: AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>
     Default: /aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-<% Architecture %>
-    Description: SSM parameter of an image with cloud-init, systemd and python3. Each update reads it, and a new image replaces the instances
+    Description: SSM parameter that names an AMI with cloud-init, systemd and python3. Each update reads it again, and a new AMI replaces the instances
+    # The default is the latest Amazon Linux 2023.
   Ami:
     Type: String
     Default: ""
     AllowedPattern: "(ami-[0-9a-f]+)?"
-    Description: Fixed image, instead of ImageId
+    Description: ID of a fixed AMI, which overrides ImageId
+    # The command `update` sets it to the current AMI, so that the image changes only when you ask
+    # for that.
   InstanceType:
     Type: String
     Default: <% InstanceType %>
+    Description: EC2 instance type
+    # The template of an arm64 release defaults to `m6g.large`, and to an arm64 image.
   VolumeSize:
     Type: Number
     Default: 20
     MinValue: 1
     MaxValue: 16384
-    Description: Size of the etcd data volume in GiB. Use at least three times the etcd quota
+    Description: Size of each data volume in GiB. Use at least three times etcd's quota, plus 1 GiB
   VolumeIops:
     Type: Number
     Default: 3000
     MinValue: 3000
     MaxValue: 80000
-    Description: IOPS of the data volume, at most 500 for each GiB
+    Description: IOPS of each data volume, at most 500 per GiB
   VolumeThroughput:
     Type: Number
     Default: 125
     MinValue: 125
     MaxValue: 2000
-    Description: Throughput of the data volume in MiB/s, at most a quarter of VolumeIops
+    Description: Throughput of each data volume in MiB/s, at most a quarter of VolumeIops
   KmsKeyArn:
     Type: String
     Default: ""
     AllowedPattern: "(arn:.+)?"
-    Description: "KMS key for the data volume. No instance starts unless AWSServiceRoleForAutoScaling may use it: docs/instance.md#the-data-volume"
+    Description: "KMS key for the data volumes. Its policy must allow AWSServiceRoleForAutoScaling, or no instance starts. See docs/instance.md#the-data-volume"
   ReplaceUnhealthyAfter:
     Type: String
     Default: ""
     AllowedPattern: "([1-9][0-9]*[mh])?"
-    Description: Replace an instance whose member is unhealthy for this long, such as 15m. If empty, never
+    Description: Replace an instance whose member has been unhealthy for this long, such as 15m. If empty, never
+    # Setting it also grants the instance role `SetInstanceHealth`.
   VpcId:
     Type: AWS::EC2::VPC::Id
-    Description: VPC of the instances, with enableDnsSupport and enableDnsHostnames
+    Description: VPC of the instances. It needs enableDnsSupport and enableDnsHostnames
+    # `create` uses the VPC of the subnets, or the default VPC.
   Subnets:
     Type: List<AWS::EC2::Subnet::Id>
     Description: One subnet in each availability zone, with IPv4 addresses
+    # `create` chooses them unless you do.
   ClientCidr:
     Type: String
     AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
-    Description: Source range of the clients, such as 10.0.0.0/16. Empty admits none
+    Description: Address range that clients may connect from, such as 10.0.0.0/16. If empty, no range is admitted
+    # `create` sets it to the VPC's primary range, unless you name a range or a security group.
   ClientCidr2:
     Type: String
     Default: ""
     AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
-    Description: Second source range
+    Description: Second address range of clients
   ClientCidr3:
     Type: String
     Default: ""
     AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
-    Description: Third source range
+    Description: Third address range of clients
   ClientSecurityGroup:
     Type: String
     Default: ""
     AllowedPattern: "(sg-[0-9a-f]+)?"
-    Description: ID of a security group of clients, in this VPC or a peered one
+    Description: ID of a security group whose members may connect as clients, in this VPC or a peered one
+    # Use it in addition to the address ranges, or instead of them.
   Tls:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
-    Description: Encrypt all traffic with certificates from a KMS key, or use plain HTTP. A cluster without TLS stays so until you run etcd-appliance secure
+    Description: Encrypt all traffic with certificates from a CA key in KMS. An existing cluster without TLS stays unencrypted until you run etcd-appliance secure
+    # With `off`, the stack creates no CA key. Use that for plain HTTP, your own key, or certificate
+    # files.
   AuthorityKeyArn:
     Type: String
     Default: ""
     AllowedPattern: "(arn:.+:key/.+)?"
-    Description: Rotated or retained CA key. See docs/identity.md
+    Description: ARN of an existing CA key, after a key rotation or from a deleted stack. See docs/identity.md
   OperatorRole:
     Type: String
     Default: ""
     AllowedPattern: "(arn:[a-z-]+:iam::[0-9]{12}:role/[A-Za-z0-9+=,.@_/-]+)?"
-    Description: ARN of a role that may create certificates for any etcd user, including root
+    Description: ARN of an IAM role that may create certificates for any etcd user, including root
+    # It can then run `cert` and `roll` from its own machine.
   RoleCertificates:
     Type: String
     Default: "on"
     AllowedValues: ["off", "on"]
-    Description: With Tls, let applications get certificates by their IAM role, on port 2382
+    Description: Let applications request certificates with their IAM role, on port 2382. It needs Tls
+    # With `off`, that port is closed.
   LoadBalancer:
     Type: String
     Default: "off"
     AllowedValues: ["off", "on"]
-    Description: Create an internal Network Load Balancer
+    Description: Create an internal Network Load Balancer for clients
   ArchiveBucket:
     Type: String
     Default: ""
     AllowedPattern: "([a-z0-9][a-z0-9-]{2,62})?"
-    Description: S3 bucket for the archive, or none. If empty, the stack creates one
+    Description: S3 bucket for the archive (the continuous backup), or none for no archive. If empty, the stack creates one
+    # A bucket that the stack has created is retained when the stack is deleted.
   RestoreFrom:
     Type: String
     Default: ""
     AllowedPattern: "(none|s3://[a-z0-9][a-z0-9.-]{2,62}/[A-Za-z0-9._-]+/?)?"
-    Description: Archive from which a new cluster starts, such as s3://backups/prod. With none it starts empty, even if its archive has data
+    Description: Archive from which a new cluster gets its data, such as s3://backups/prod. With none it starts empty, even if its own archive has data
   Join:
     Type: String
     Default: ""
     AllowedPattern: "([a-z0-9.:/-]+(,[a-z0-9.:/-]+){0,8})?"
-    Description: Members of an existing cluster to join, such as 10.0.0.5,10.0.0.6. They must be in ClientCidr. See docs/migrate.md
+    Description: Members of an existing cluster to migrate, such as 10.0.0.5,10.0.0.6. They must be in ClientCidr. See docs/migrate.md
   ActiveRegions:
     Type: String
     Default: ""
     AllowedPattern: "([a-z0-9-]+(,[a-z0-9-]+)+)?"
-    Description: All regions of the cluster, such as eu-central-1,eu-west-1. Create this stack in each
+    Description: All regions of a multi-region cluster, such as eu-central-1,eu-west-1. Create this stack in each
   AlarmEmail:
     Type: String
     Default: ""
     AllowedPattern: "([^@ ]+@[^@ ]+)?"
-    Description: Address that gets the alarms, after you confirm the first email
+    Description: Email address that receives the alarms, after you confirm the subscription
   AlarmTopic:
     Type: String
     Default: ""
@@ -200,17 +226,22 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "([0-9.]+/[0-9]{1,2})?"
-    Description: Source range that may read metrics and status on port 2381
+    Description: Address range that may read metrics and status on port 2381, for Prometheus
   WaitForCluster:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
-    Description: Complete the creation only when the cluster serves and is archived. After a timeout, run etcd-appliance events --stack NAME
+    Description: Complete the stack's creation only when the cluster serves clients and is archived. After a timeout, run etcd-appliance events --stack NAME
+    # The timeout is 30 minutes, or 12 hours with an existing archive. A stack with `Join` or
+    # several regions never waits, so its alarms can fire in the first minutes. Even without this
+    # wait, CloudFormation waits for instances that the launching hook holds. To keep those, use its
+    # --disable-rollback, as `create` does with `Join`.
   Settings:
     Type: String
     Default: ""
     AllowedPattern: "([A-Za-z_][A-Za-z0-9_]*=[ -:<-~]*(;|$))*"
-    Description: More variables for the daemon, separated by semicolons, such as ETCD_APPLIANCE_COMPACT_AFTER=off
+    Description: Environment variables for the daemon, separated by semicolons, such as ETCD_APPLIANCE_COMPACT_AFTER=off. Include no secrets
+    # They become part of the instances' user data. docs/reference/settings.md lists them.
   PermissionsBoundary:
     Type: String
     Default: ""
@@ -226,11 +257,12 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: Let operators log in with Session Manager
+    # With `off`, commands that need an instance do not work from your own machine.
   RootDevice:
     Type: String
     Default: ""
     AllowedPattern: "(/dev/[a-z0-9]+)?"
-    Description: Root device to encrypt, /dev/xvda for Amazon Linux and Debian, or /dev/sda1 for Ubuntu
+    Description: Set this to encrypt the root volume. Use /dev/xvda for Amazon Linux and Debian, or /dev/sda1 for Ubuntu
   VolumeTag:
     Type: String
     Default: ""
@@ -250,7 +282,9 @@ Parameters:
     Type: String
     Default: "off"
     AllowedValues: ["off", "on"]
-    Description: Set to on, after the creation, so that the group cannot be deleted
+    Description: Protect the Auto Scaling group from deletion. Enable it after the stack is created, because it blocks a rollback
+    # `delete-stack` still removes the alarms and the load balancer, so also enable the stack's
+    # termination protection.
 
 Rules:
   SeveralRegions:
@@ -687,6 +721,7 @@ Resources:
 
 Outputs:
   AlarmTopic:
+    Description: SNS topic of the alarms, or none
     Value: !If [MakeTopic, !Ref Topic, !If [Monitor, !Ref AlarmTopic, none]]
   Endpoint:
     Description: Client URL, which resolves to all members
@@ -698,13 +733,17 @@ Outputs:
     Description: Value for etcdctl --discovery-srv
     Value: !Sub ${StackVersion}.${HostedZone}
   HostedZoneId:
+    Description: ID of the hosted zone
     Value: !If [MakeZone, !Ref Zone, !Ref HostedZoneId]
   Archive:
-    Description: Location of the archive, for etcd-appliance archive list
+    Description: Location of the archive, for etcd-appliance archive list, or none
     Value: !If [MakeBucket, !Sub "s3://${Bucket}/${StackVersion}", !If [HasArchive, !Sub "s3://${ArchiveBucket}/${StackVersion}", none]]
   GroupName:
+    Description: Name of the Auto Scaling group
     Value: !Ref Group
   SecurityGroupId:
+    Description: Security group of the instances
     Value: !Ref SecurityGroup
   RoleArn:
+    Description: ARN of the instance role
     Value: !GetAtt Role.Arn

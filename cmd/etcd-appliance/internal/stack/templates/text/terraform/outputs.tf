@@ -24,7 +24,7 @@ output "archive" {
 }
 
 output "group_name" {
-  description = "Name of the auto-scaling group"
+  description = "Name of the Auto Scaling group"
   value       = aws_autoscaling_group.cluster.name
 }
 
@@ -34,7 +34,7 @@ output "security_group_id" {
 }
 
 output "role_arn" {
-  description = "Role of the instances"
+  description = "ARN of the instance role"
   value       = aws_iam_role.instance.arn
 }
 

@@ -1,6 +1,6 @@
 variable "cluster_name" {
   type        = string
-  description = "Name of the cluster and first label of its DNS names, such as releaseetcd. It cannot be changed"
+  description = "Name of the cluster, such as prod. It starts the cluster's DNS names, and cannot be changed"
   validation {
     condition     = can(regex("^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", var.cluster_name))
     error_message = "Use lower case letters, digits and hyphens, at most 63."
@@ -9,7 +9,7 @@ variable "cluster_name" {
 
 variable "hosted_zone" {
   type        = string
-  description = "Name of the private hosted zone in lower case, without the final dot, such as elephant.example.org"
+  description = "Name of the private hosted zone, in lower case and without the final dot, such as etcd.internal"
   validation {
     condition     = can(regex("^[a-z0-9_-]+(\\.[a-z0-9_-]+)*$", var.hosted_zone))
     error_message = "Use the name in lower case, without the final dot."
@@ -56,7 +56,7 @@ variable "etcd_version" {
 
 variable "release" {
   type        = string
-  description = "Release archive to install (https://... or s3://...), or a container image from a registry that needs no login"
+  description = "URL of the release to install (https:// or s3://), or a container image from a registry that needs no login"
   validation {
     condition     = can(regex("^[A-Za-z0-9][A-Za-z0-9._:/@%+~=-]+$", var.release))
     error_message = "Use a URL such as https://example.org/etcd-appliance.tar.gz, or an image such as registry.example.org/etcd-appliance:1.0."
@@ -65,7 +65,7 @@ variable "release" {
 
 variable "release_sha256" {
   type        = string
-  description = "SHA-256 checksum of the archive, from SHA256SUMS. Set to none for a container image, whose name can include a digest"
+  description = "SHA-256 checksum of the release, from SHA256SUMS. Set to none for a container image, whose name can include a digest"
   validation {
     condition     = can(regex("^([0-9a-f]{64}|none)$", var.release_sha256))
     error_message = "Use the 64 hexadecimal digits that sha256sum prints, or none."
@@ -76,14 +76,14 @@ variable "release_object_arn" {
   type        = string
   default     = ""
   nullable    = false
-  description = "ARN of another object in S3 that the instances may read. release needs none"
+  description = "ARN of an S3 object that the instances may read, in addition to the release"
 }
 
 variable "image_id" {
   type        = string
   default     = "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64"
   nullable    = false
-  description = "ID of a machine image that has cloud-init, systemd and python3, or the name of an SSM parameter with that ID. Each apply reads the parameter again, and replaces the instances if the image is another"
+  description = "ID of an AMI with cloud-init, systemd and python3, or the name of an SSM parameter with that ID. Each apply reads the parameter again, and a new AMI replaces the instances"
   validation {
     condition     = can(regex("^(ami-|/)", var.image_id))
     error_message = "Use an ID such as ami-0123456789abcdef0, or the name of an SSM parameter, which starts with a slash."
@@ -94,20 +94,20 @@ variable "instance_type" {
   type        = string
   default     = "m6i.large"
   nullable    = false
-  description = "Type of the instances"
+  description = "EC2 instance type"
 }
 
 variable "volume_size" {
   type        = number
   default     = 20
   nullable    = false
-  description = "Size of the etcd data volume in GiB. Use at least three times the etcd quota"
+  description = "Size of each data volume in GiB. Use at least three times etcd's quota, plus 1 GiB"
 }
 
 variable "volume_iops" {
   type        = number
   default     = null
-  description = "IOPS of the data volume, at most 500 for each GiB. If null, the last value that was set, or 3000"
+  description = "IOPS of each data volume, from 3000 to 80000, and at most 500 per GiB. If null, the last value that was set, or 3000"
   validation {
     condition     = var.volume_iops == null ? true : var.volume_iops >= 3000 && var.volume_iops <= 80000 && var.volume_iops % 1 == 0
     error_message = "Use a whole number from 3000 to 80000."
@@ -117,7 +117,7 @@ variable "volume_iops" {
 variable "volume_throughput" {
   type        = number
   default     = null
-  description = "Throughput of the data volume in MiB/s, at most a quarter of volume_iops. If null, the last value that was set, or 125"
+  description = "Throughput of each data volume in MiB/s, from 125 to 2000, and at most a quarter of volume_iops. If null, the last value that was set, or 125"
   validation {
     condition     = var.volume_throughput == null ? true : var.volume_throughput >= 125 && var.volume_throughput <= 2000 && var.volume_throughput % 1 == 0
     error_message = "Use a whole number from 125 to 2000."
@@ -145,7 +145,7 @@ variable "on_quorum_loss" {
   type        = string
   default     = "wait"
   nullable    = false
-  description = "If a majority of the instances is terminated, or fails its status checks for five minutes, wait for an operator, or recover, which can lose the last writes"
+  description = "What to do if a majority of the instances is terminated, or fails EC2 status checks for 5 minutes. Either wait for an operator, or recover automatically, which can lose the last writes"
   validation {
     condition     = contains(["wait", "recover"], var.on_quorum_loss)
     error_message = "Use wait or recover."
@@ -154,7 +154,7 @@ variable "on_quorum_loss" {
 
 variable "vpc_id" {
   type        = string
-  description = "VPC of the cluster. Its attributes enableDnsSupport and enableDnsHostnames must be on, or no name of the cluster resolves"
+  description = "VPC of the instances. It needs enableDnsSupport and enableDnsHostnames, or the cluster's names do not resolve"
 }
 
 variable "subnet_ids" {
@@ -164,7 +164,7 @@ variable "subnet_ids" {
 
 variable "client_cidrs" {
   type        = list(string)
-  description = "Source ranges of the clients, such as 10.0.0.0/16. Set to [] to admit only client_security_groups"
+  description = "Address ranges that clients may connect from, such as 10.0.0.0/16. Set to [] to admit only client_security_groups"
 }
 
 variable "client_security_groups" {
@@ -182,7 +182,7 @@ variable "tls" {
   type        = bool
   default     = true
   nullable    = false
-  description = "Encrypt the traffic of clients and members with certificates from a KMS key that the module creates. A cluster that was formed without TLS stays so until you run etcd-appliance secure"
+  description = "Encrypt all traffic with certificates from a CA key that the module creates in KMS. An existing cluster without TLS stays unencrypted until you run etcd-appliance secure"
 }
 
 variable "load_balancer" {
@@ -196,7 +196,7 @@ variable "role_certificates" {
   type        = bool
   default     = true
   nullable    = false
-  description = "With tls, let applications get certificates by their IAM role, on port 2382"
+  description = "Let applications request certificates with their IAM role, on port 2382. It needs tls"
 }
 
 variable "authority_key_arn" {
@@ -210,14 +210,14 @@ variable "operator_role" {
   type        = string
   default     = ""
   nullable    = false
-  description = "ARN of a role whose users may create certificates for every user of etcd, also root. They need it for etcd-appliance cert and roll on their own machines. If empty, only the instances may"
+  description = "ARN of an IAM role that may create certificates for any etcd user, including root. Operators need it to run etcd-appliance cert and roll on their own machines. If empty, only the instances may"
 }
 
 variable "create_archive_bucket" {
   type        = bool
   default     = true
   nullable    = false
-  description = "Create the S3 bucket for the archive, which contains every change of the data. Set to false to use archive_bucket, or for no archive"
+  description = "Create the S3 bucket for the archive (the continuous backup). Set to false to use archive_bucket, or for no archive"
 }
 
 variable "archive_bucket" {
@@ -243,11 +243,11 @@ variable "restore_from" {
   type        = string
   default     = ""
   nullable    = false
-  description = "Archive with whose data a new cluster starts, such as s3://my-backups/releaseetcd. Set to none for an empty cluster although its archive has data"
+  description = "Archive from which a new cluster gets its data, such as s3://backups/prod. With none it starts empty, even if its own archive has data"
 
   validation {
     condition     = can(regex("^(none|s3://[a-z0-9][a-z0-9.-]{2,62}/[A-Za-z0-9._-]+/?)?$", var.restore_from))
-    error_message = "Give a bucket and one folder, such as s3://my-backups/releaseetcd, or none."
+    error_message = "Give a bucket and one folder, such as s3://backups/prod, or none."
   }
 }
 
@@ -255,21 +255,21 @@ variable "active_regions" {
   type        = list(string)
   default     = []
   nullable    = false
-  description = "All regions of a cluster in several regions, such as [\"eu-central-1\", \"eu-west-1\"]. Use the module once in each"
+  description = "All regions of a multi-region cluster, such as [\"eu-central-1\", \"eu-west-1\"]. Use the module once in each"
 }
 
 variable "alarm_email" {
   type        = string
   default     = ""
   nullable    = false
-  description = "Address that gets the alarms, once you have confirmed the first e-mail"
+  description = "Email address that receives the alarms, after you confirm the subscription"
 }
 
 variable "alarm_topic" {
   type        = string
   default     = ""
   nullable    = false
-  description = "ARN of your SNS topic for the alarms. If empty, the module's topic"
+  description = "ARN of your SNS topic for the alarms. If empty, the module creates one"
 }
 
 variable "cloudwatch" {
@@ -283,21 +283,21 @@ variable "metrics_cidr" {
   type        = string
   default     = ""
   nullable    = false
-  description = "Source range of Prometheus, allowed to read metrics and status on port 2381"
+  description = "Address range that may read metrics and status on port 2381, for Prometheus"
 }
 
 variable "wait_for_cluster" {
   type        = bool
   default     = true
   nullable    = false
-  description = "Complete the first apply only when the cluster serves and is archived. After a timeout, run etcd-appliance events --stack NAME"
+  description = "Complete the first apply only when the cluster serves clients and is archived. After a timeout, run etcd-appliance events --stack NAME"
 }
 
 variable "settings" {
   type        = map(string)
   default     = {}
   nullable    = false
-  description = "More variables for the daemon, such as ETCD_APPLIANCE_COMPACT_AFTER"
+  description = "Environment variables for the daemon, such as ETCD_APPLIANCE_COMPACT_AFTER. They become user data, so include no secrets"
   validation {
     condition     = alltrue([for name, value in var.settings : can(regex("^[A-Za-z_][A-Za-z0-9_]*=[ -~]*$", "${name}=${value}"))])
     error_message = "Use names of variables, and values of one line in ASCII."
@@ -328,7 +328,7 @@ variable "root_device" {
   type        = string
   default     = ""
   nullable    = false
-  description = "Root device of the image, to encrypt that volume. It is /dev/xvda for Amazon Linux and Debian, and /dev/sda1 for Ubuntu"
+  description = "Set this to encrypt the root volume. Use /dev/xvda for Amazon Linux and Debian, or /dev/sda1 for Ubuntu"
 }
 
 variable "tags" {
