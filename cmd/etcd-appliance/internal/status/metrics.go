@@ -25,17 +25,17 @@ type counters struct {
 func newCounters() *counters {
 	c := &counters{
 		decisions: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: namespace, Name: "decisions_total", Help: "Decisions that differ from the one before.",
+			Namespace: namespace, Name: "decisions_total", Help: "Number of times that the daemon's decision has changed.",
 		}),
 		turns: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: namespace, Name: "turn_duration_seconds", Help: "Duration of the turns of the control loop.",
+			Namespace: namespace, Name: "turn_duration_seconds", Help: "Duration of the iterations of the daemon's control loop.",
 			Buckets: []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5},
 		}),
 		perEdge: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace, Name: "transitions_total", Help: "Transitions between states.",
+			Namespace: namespace, Name: "transitions_total", Help: "Number of transitions between the daemon's states.",
 		}, []string{"from", "to", "event"}),
 		aws: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace, Name: "aws_calls_total", Help: "Attempted calls to AWS, by outcome: ok, throttled or failed.",
+			Namespace: namespace, Name: "aws_calls_total", Help: "Number of attempted AWS requests, by outcome: ok, throttled or failed.",
 		}, []string{"service", "action", "outcome"}),
 		transitions: make(map[states.Edge]prometheus.Counter, len(table)),
 	}

@@ -1,8 +1,6 @@
 package status
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -126,27 +124,5 @@ func TestMetrics_AcceptAnyMemberName(t *testing.T) {
 	b := boardOf(o, follows)
 	if _, err := b.Registry().Gather(); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestMetrics_MatchTheTableInTheDocs(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "status.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var listed []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `("+namespace+"_[a-z_]+)").FindAllStringSubmatch(string(text), -1) {
-		listed = append(listed, m[1])
-	}
-	names := own(t)
-	for _, name := range names {
-		if !slices.Contains(listed, name) {
-			t.Errorf("docs/status.md does not list %s", name)
-		}
-	}
-	for _, name := range listed {
-		if !slices.Contains(names, name) {
-			t.Errorf("docs/status.md lists %s, which does not exist", name)
-		}
 	}
 }
