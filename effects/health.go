@@ -28,7 +28,7 @@ type Health struct {
 var (
 	errNoLeader    = errors.New("reports no leader")
 	errOtherLeader = errors.New("leads, but the member of this instance follows another one")
-	errStalled     = errors.New("reports a leader, but does not answer a linearizable read")
+	errStalled     = errors.New("reports a leader, but does not respond to a linearizable read")
 )
 
 // CheckHealth decides whether the member that serves clients at an endpoint is healthy. Daemon, status, preflight and roll all ask here.
@@ -45,7 +45,7 @@ func CheckHealth(ctx context.Context, etcd HealthAPI, withTimeout WithTimeout, e
 	case err != nil:
 		return Health{Err: err}
 	case id != 0 && s.MemberID != id:
-		return Health{Err: fmt.Errorf("member %x answers at %s instead of member %x", s.MemberID, endpoint, id)}
+		return Health{Err: fmt.Errorf("member %x responds at %s instead of member %x", s.MemberID, endpoint, id)}
 	case s.Leader == 0:
 		return Health{s, errNoLeader}
 	case s.Learner:

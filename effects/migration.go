@@ -39,7 +39,7 @@ func (g *Migration) Look(ctx context.Context) (s Sides, err error) {
 	}
 	keys, err := g.ports.Etcd.Keys(ctx, g.endpoints, MigrationKey)
 	if err != nil {
-		return s, fmt.Errorf("read the record of the migration: %w", err)
+		return s, fmt.Errorf("read the state of the migration: %w", err)
 	}
 	s.Record = migrationIn(keys)
 	err = g.ports.askHealth(ctx, list.Members, states.Local{})
@@ -72,7 +72,7 @@ func (s *Sides) CanLeave() error {
 	}
 	old := states.Cluster{Members: s.External}
 	if n, healthy := old.Voters(); healthy < states.Quorum(n) {
-		return fmt.Errorf("only %d of %d external voters are healthy, which is no quorum", healthy, n)
+		return fmt.Errorf("only %d of %d external voters are healthy, which is not a quorum", healthy, n)
 	}
 	return nil
 }

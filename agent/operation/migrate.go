@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -65,7 +66,7 @@ const resume = "the cluster keeps its other members; run the command again to co
 // observe reads both sides, and makes sure that the group does not serve another cluster.
 func (m *Migrate) observe(ctx context.Context) (s effects.Sides, g GroupSize, err error) {
 	if s, err = m.Cluster.Look(ctx); err != nil {
-		return s, g, &Refusal{Err: err, Hint: "run this on a machine that reaches all members; without a quorum, see docs/migrate.md#if-the-quorum-is-lost"}
+		return s, g, &Refusal{Err: err, Hint: "run this on a machine that reaches all members; without a quorum, see " + docs.Pages + "migrate.md#if-the-quorum-is-lost"}
 	}
 	if m.Group == nil {
 		return s, g, nil
@@ -142,7 +143,7 @@ func (m *Migrate) awaitVoters(ctx context.Context) error {
 			lastHealthyAt = m.Clock.Now()
 			return "", incomplete
 		}
-		blocked := fmt.Errorf("no instance joins while the old member %s is unhealthy", names(down[:1]))
+		blocked := fmt.Errorf("no instance can join while the old member %s is unhealthy", names(down[:1]))
 		if m.Clock.Now().Sub(lastHealthyAt) < restartLimit {
 			return "", blocked
 		}
@@ -164,7 +165,7 @@ func (m *Migrate) checkMovesIn(s *effects.Sides, g *GroupSize) error {
 	for _, member := range slices.Concat(s.External, s.Group) {
 		if member.Alarm != "" {
 			return refuse(fmt.Sprintf("member %s has the alarm %s", member.Key(), member.Alarm),
-				"end it on the old members as you would without the group, or run etcd-appliance migrate leave")
+				"clear it on the old members, as you would without the group, or run etcd-appliance migrate leave")
 		}
 	}
 	return nil
@@ -205,7 +206,7 @@ func (m *Migrate) Finish(ctx context.Context) (Outcome, error) {
 	if err := s.GroupServes(); err != nil {
 		hint := "etcd-appliance status shows what the instances wait for"
 		if len(s.External) == 1 && s.Record.Phase != states.MigrationCommitted {
-			hint = "beside a single old member, run etcd-appliance migrate commit before you move the clients"
+			hint = "with a single old member, run etcd-appliance migrate commit before you move the clients"
 		}
 		return Outcome{}, &Refusal{Err: err, Hint: hint}
 	}
@@ -253,15 +254,15 @@ func (m *Migrate) removeExternal(ctx context.Context, confirmed []states.Member)
 const afterMigration = `The migration is finished. Next:
   1. Disable etcd on the old machines. Keep their disks until the group has a verified backup.
   2. Give the clients certificates of the group's CA, and restart those that read them only once.
-  3. Only then remove the setting --join, which ends the old certificates.
-See docs/migrate.md#after-the-migration`
+  3. Only then remove the setting --join, after which the old certificates stop working.
+See ` + docs.Pages + `migrate.md#after-the-migration`
 
 // explainEnd tells a finished migration from a cluster that never had the old members. Only the
 // first may lead an operator to disable the old machines.
 func (m *Migrate) explainEnd(ctx context.Context, s *effects.Sides, g *GroupSize) error {
 	const hint = "keep the old machines running; to migrate, create a new group with --join"
 	if !s.Record.IsOpen() && (s.Record.Phase == "" || len(m.Join) > 0 && !s.Record.IsFrom(m.Join)) {
-		return refuse("this group has its own cluster, and no migration from the old machines is recorded", hint)
+		return refuse("this group has its own cluster, and has not migrated from the old machines", hint)
 	}
 	if len(s.Group) < states.Quorum(g.Desired) { // --force-new-cluster removes the old members too
 		return refuse(fmt.Sprintf("the cluster that responds has only %d of the %d instances", len(s.Group), g.Desired),
@@ -276,7 +277,7 @@ func (m *Migrate) explainEnd(ctx context.Context, s *effects.Sides, g *GroupSize
 	err := m.repeat(ctx, 15*time.Second, func() (string, error) {
 		for _, host := range s.Record.Hosts {
 			if m.Serves(ctx, host) {
-				return "", fmt.Errorf("%s still serves a cluster, of which this group is no part", host)
+				return "", fmt.Errorf("%s still serves a cluster, which this group is not part of", host)
 			}
 		}
 		return "", nil
@@ -301,7 +302,7 @@ func (m *Migrate) recordFinished(ctx context.Context) error {
 			return nil
 		}
 		if !m.Person.Confirm(ctx, "Give up writes that only the old machines have?") {
-			return refuse("the migration is not recorded as finished", "copy the writes that you need, and run the command again")
+			return refuse("the migration is not finished", "copy the writes that you need, and run the command again")
 		}
 	}
 	return m.record(ctx, states.MigrationFinished, func(s *effects.Sides) bool { return len(s.External) == 0 })

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -18,7 +19,7 @@ func (m *Migrate) Leave(ctx context.Context) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if len(s.External) == 0 {
-		return Outcome{}, refuse("the cluster has no external members", "add some first: docs/migrate.md#move-out")
+		return Outcome{}, refuse("the cluster has no external members", "add some first: "+docs.Pages+"migrate.md#move-out")
 	}
 	if len(s.Group) == 0 && g.Desired == 0 && len(g.Instances) == 0 {
 		if hasKeys, err := m.Cluster.HasKeys(ctx); err == nil && !hasKeys {
@@ -27,7 +28,7 @@ func (m *Migrate) Leave(ctx context.Context) (Outcome, error) {
 		}
 	}
 	if err := s.CanLeave(); err != nil {
-		return Outcome{}, &Refusal{Err: err, Hint: "the external members must have a quorum without the group: docs/migrate.md#cancel"}
+		return Outcome{}, &Refusal{Err: err, Hint: "the external members must have a quorum without the group: " + docs.Pages + "migrate.md#cancel"}
 	}
 	if i := slices.IndexFunc(s.Group, isHealthy); i >= 0 && m.Group == nil {
 		return Outcome{}, refuse(s.Group[i].Key()+" still runs, and would join again", "name its group with --stack or --group")
@@ -40,7 +41,7 @@ func (m *Migrate) Leave(ctx context.Context) (Outcome, error) {
 	if err := m.checkClients(ctx, "the instances", s.Group, own, hint); err != nil {
 		return Outcome{}, err
 	}
-	m.show("Keeps", "these members. Clients must use their addresses, and the archive ends:")
+	m.show("Keeps", "these members. Clients must use their addresses, and the backup to S3 stops:")
 	for i := range s.External {
 		m.show("", "%s %s%s", s.External[i].Name, s.External[i].ClientURL, map[bool]string{false: " (unhealthy)"}[isHealthy(s.External[i])])
 	}

@@ -160,7 +160,7 @@ func TestMigrate_ChangesOnlyWhatIsSafe(t *testing.T) {
 		"leave with alarm":                   {leave, func(v *move, _ *Migrate) { v.alarm = "alarm:NOSPACE" }, "scale:0 record:", ""},
 		"leave beside a dead member":         {leave, func(v *move, _ *Migrate) { v.down = []string{"old2"} }, "scale:2 scale:1 scale:0 record:", ""},
 		"leave of an earlier release's move": {leave, ofRelease, "scale:2 scale:0", ""},
-		"leave without an old quorum":        {leave, func(v *move, _ *Migrate) { v.down = []string{"old1", "old2"} }, "", "no quorum"},
+		"leave without an old quorum":        {leave, func(v *move, _ *Migrate) { v.down = []string{"old1", "old2"} }, "", "not a quorum"},
 		"leave with unknown traffic":         {leave, func(_ *move, m *Migrate) { m.Metrics = (&move{down: []string{"i-b"}}).metrics }, "", "could not be measured"},
 		"leave with clients":                 {leave, func(v *move, _ *Migrate) { v.used = []string{"i-b"} }, "", "clients may"},
 		"leave with the archive's watch":     {leave, func(v *move, m *Migrate) { v.used, m.Archived = []string{"i-b"}, true }, "scale:0 record:", ""},

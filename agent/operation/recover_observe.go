@@ -10,6 +10,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archiver"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -177,7 +178,7 @@ func (r *recovery) explainSilence(list []remnant) error {
 	}
 	if len(urls) == 0 {
 		return refuse("all members are terminated, so there is no survivor to recover from",
-			"if a member does survive, the claim is out of date, so run the command on its instance; otherwise see docs/recovery.md#total-loss").then(states.RestoreLatest, "")
+			"if a member does survive, the claim is out of date, so run the command on its instance; otherwise see "+docs.Pages+"recovery.md#total-loss").then(states.RestoreLatest, "")
 	}
 	silent := refuse("no member responds: "+strings.Join(members, ", "),
 		"start any stopped instances. If they are running, open the etcd client port to this host, or run the command on one of them: "+

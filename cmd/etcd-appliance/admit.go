@@ -18,6 +18,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 // admitFlags are the flags of admit.
@@ -33,19 +34,27 @@ func newAdmitCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "admit NAME --prefix PREFIX",
 		Short: "give an application a user, a key prefix and a certificate",
-		Long: `Create the etcd user and role NAME, grant them the prefixes, and print the client's
-settings.
+		Long: `Give an application access to the cluster. The command creates the etcd user
+NAME, and lets it read and write the keys that begin with --prefix.
 
-With --role, the application gets and renews its certificates with that IAM role, and
-the command prints the step to take on its machine. Without it, the command writes one
-certificate to --dir, which you must copy and renew yourself.
+With --role, the application gets its certificates from the cluster, using its
+own IAM role. The role needs no permissions. The command prints one step to run
+on the application's machine, which also sets up automatic renewal.
 
-No prefix is enforced until authentication is enabled. --enforce enables it, after
-it has shown which clients that would lock out.
+Without --role, the command writes a certificate, its private key and the CA
+certificate to --dir. You must copy them to the application, and renew the
+certificate with the cert command.
 
-It is safe to repeat. It adds what is missing, and keeps the prefixes of earlier runs.`,
-		Example: "  etcd-appliance admit app --prefix /app/ --role arn:aws:iam::123456789012:role/app --stack prod\n" +
-			"  etcd-appliance admit app --prefix /app/ --enforce --stack prod",
+Prefixes are enforced only once etcd's authentication is enabled. Until then,
+any certificate grants access to all keys. --enforce enables authentication for
+the whole cluster. It first shows which clients would be locked out, and prompts
+for confirmation.
+
+The command is safe to repeat. It adds what is missing, and keeps the prefixes
+of earlier runs. To remove an application, use dismiss.`,
+		Example: `  etcd-appliance admit app --prefix /app/ --role arn:aws:iam::123456789012:role/app --stack prod
+  etcd-appliance admit app --prefix /app/ --dir app-certs --stack prod
+  etcd-appliance admit app --prefix /app/ --enforce --stack prod`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
 				return err
@@ -66,15 +75,15 @@ It is safe to repeat. It adds what is missing, and keeps the prefixes of earlier
 		},
 	}, f.run)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.Prefixes, "prefix", nil, "`prefix` of the application's keys; repeatable")
-	flags.BoolVar(&f.Enforce, "enforce", false, "enable authentication, unless it is enabled")
-	flags.BoolVar(&f.ReadOnly, "read-only", false, "grant no writes")
+	flags.StringArrayVar(&f.Prefixes, "prefix", nil, "`prefix` of the application's keys, without wildcards or commas; repeatable")
+	flags.BoolVar(&f.Enforce, "enforce", false, "enable etcd's authentication, so that prefixes are enforced")
+	flags.BoolVar(&f.ReadOnly, "read-only", false, "let the application read its keys, but not write them")
 	config.AddSetting(flags, "role", &f.Role, "", config.Optional(access.ParseRole)).Usage = "`ARN` of the application's IAM role, which then requests its own certificates"
-	flags.StringVar(&f.Dir, "dir", ".", "output `directory`")
-	flags.IntVar(&f.days, "days", 90, "validity period of a certificate in days; with --role, 30 unless given")
-	config.DurationVar(flags, &f.Life, "valid-for", 0, "validity period instead of --days, such as 10m to try the renewal")
-	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user from the certificate, as etcd's JSON gateway requires")
-	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and replace the user's password with a random one, which is printed")
+	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
+	flags.IntVar(&f.days, "days", 90, "`number` of days for which a certificate is valid (default: 90, or 30 with --role)")
+	config.DurationVar(flags, &f.Life, "valid-for", 0, "how long a certificate is valid, such as 10m to test the renewal (default: --days)")
+	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate, for clients of etcd's JSON gateway such as Patroni")
+	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also give the user a new random password, which is printed once")
 	flags.BytesBase64Var(&f.PasswordHash, "password-hash", nil, "the password that another machine has chosen")
 	_ = flags.MarkHidden("password-hash")
 	flags.BytesBase64Var(&f.PublicKey, "public-key", nil, "print a certificate for this key, and write no files")
@@ -152,7 +161,7 @@ func (f *admitFlags) lacksNothing(ctx context.Context, c *command.Call, observer
 	}
 	isAdmitted, err := f.Admitted(f.connector(c)).Through(ctx, observer)
 	if err != nil {
-		c.Show("Unchecked", "what the application has already: %v", err)
+		c.Show("Unchecked", "what access the application already has: %v", err)
 	}
 	return isAdmitted && err == nil
 }
@@ -182,7 +191,7 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *rel
 		return settings, err
 	case grants.Obstacle != "":
 		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
-			"omit --enforce, and see docs/identity.md#enable-authentication")
+			"omit --enforce, and see "+docs.Pages+"identity.md#enable-authentication")
 	case grants.IsEnforced && f.lacksNothing(ctx, c, observer):
 		c.Say("Nothing to change: " + f.User + " is admitted.")
 		return settings, errNothingToChange

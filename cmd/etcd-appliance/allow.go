@@ -25,15 +25,19 @@ func newAllowCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "allow [CLUSTER] [ROLE-ARN {--user NAME | --remove}]",
 		Short: "allow an IAM role to request certificates for an etcd user",
-		Long: `Allow an application to request client certificates with its IAM role. The
-application runs etcd-appliance cert --from, and needs no secret or access to
-the CA key. Without arguments, list the allowed roles.
+		Long: `List the IAM roles that may request client certificates from the cluster, or
+allow or remove one. admit --role allows a role too, so you need this command
+only to change that later.
 
-Each role maps to one etcd user, which cannot be root. Its certificates are valid
-for 24 hours, unless admit has set another period for the user. They remain
-valid if you remove the role.`,
-		Example: "  etcd-appliance allow prod\n  etcd-appliance allow prod arn:aws:iam::123456789012:role/app --user app",
-		Args:    cobra.MaximumNArgs(1),
+Each role gets certificates for one etcd user, which cannot be root. They are
+valid for 24 hours, or for the period that admit has set for the user. If you
+remove a role, its last certificate works until it expires.
+
+The command does not prompt, and is safe to repeat.`,
+		Example: `  etcd-appliance allow prod
+  etcd-appliance allow prod arn:aws:iam::123456789012:role/app --user app
+  etcd-appliance allow prod arn:aws:iam::123456789012:role/app --remove`,
+		Args: cobra.MaximumNArgs(1),
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Lists: true, HasPublicArgs: true,
 		IsArgument: func(word string) bool { return strings.ContainsAny(word, ":/") },

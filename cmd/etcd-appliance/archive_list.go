@@ -19,10 +19,17 @@ import (
 
 func newArchiveListCommand() *cobra.Command {
 	return command.New(&cobra.Command{
-		Use:     "list [CLUSTER | s3://BUCKET/PREFIX]",
-		Short:   "show what can be restored",
-		Example: "  etcd-appliance archive list prod",
-		Args:    cluster.CheckURL,
+		Use:   "list [CLUSTER | s3://BUCKET/PREFIX]",
+		Short: "show what can be restored",
+		Long: `Show the times and revisions to which you can restore a cluster. This also works
+for a deleted cluster.
+
+Every restore or recovery gives a cluster a new cluster ID, and the list has a
+section for each ID. To use the backup of an earlier one, pass its ID to another
+command as --cluster-id.`,
+		Example: `  etcd-appliance archive list prod
+  etcd-appliance archive list s3://my-backups/prod`,
+		Args: cluster.CheckURL,
 	}, command.Spec{Needs: command.Archive, Lists: true, IsArgument: command.IsURL}, func(ctx context.Context, c *command.Call) error {
 		store, err := c.Archive(ctx, c.Args)
 		if err != nil {

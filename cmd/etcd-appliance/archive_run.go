@@ -22,13 +22,18 @@ func newArchiveRunCommand() *cobra.Command {
 	var writer archive.Config
 	cmd := command.New(&cobra.Command{
 		Use:   "run s3://BUCKET/PREFIX",
-		Short: "continuously archive a cluster to S3",
-		Long: `Upload a full snapshot every hour and incremental changes every 5 seconds. Use
-etcd-appliance restore to restore any archived revision.
+		Short: "continuously back up any etcd cluster to S3",
+		Long: `Back up any etcd cluster to S3 until you stop the command. It uploads a full
+snapshot every hour, and the changes every 5 seconds. You can then use
+restore --out, revert and history with the same URL. A cluster made with create
+already does this itself.
 
-The command connects as an etcd client and needs no access to the etcd hosts. It
-is stateless, so it can resume on any machine. If authentication is enabled,
-connect as root.`,
+The command connects as an etcd client, so the etcd hosts need no changes. If
+authentication is enabled, connect as root. It needs s3:PutObject, s3:GetObject
+and s3:ListBucket.
+
+It keeps no local state. After a restart, on any machine, it continues where the
+archive ends.`,
 		Example: "  etcd-appliance archive run --stack prod s3://my-backups/prod\n" +
 			"  etcd-appliance archive run --endpoints http://10.0.0.11:2379 s3://my-backups/prod",
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -28,21 +28,24 @@ func newArchiveVerifyCommand() *cobra.Command {
 	var f verifyFlags
 	cmd := command.New(&cobra.Command{
 		Use:   "verify [CLUSTER | s3://BUCKET/PREFIX]",
-		Short: "rebuild the latest revision from S3 and verify it",
-		Long: `Rebuild the latest revision from S3. Verify that all checksums match, that no
-revision is missing, and that replaying the changes onto an older full snapshot
-reproduces the latest one. Fail if the archive shows later writes that cannot be
-restored, as a replica does that lacks a snapshot.
+		Short: "check that the archive can be restored",
+		Long: `Check that the archive can be restored. The command rebuilds the latest revision
+from S3, verifies the checksums, and checks that no revision is missing. It
+exits with 1 if anything is wrong.
 
-Unless only a URL is given, also compare the keys and the
-authentication switch with the running cluster. On a mismatch, the exit code is
-1, and --repair uploads a new full snapshot.`,
-		Example: "  etcd-appliance archive verify prod",
-		Args:    cluster.CheckURL,
+If you name a cluster, the command also compares the result with the running
+cluster. With only a URL, it checks the archive alone, such as a replica in
+another region.
+
+It needs disk space for a copy of the database, and changes nothing without
+--repair. A cluster made with create runs this check itself every six hours.`,
+		Example: `  etcd-appliance archive verify prod
+  etcd-appliance archive verify s3://my-backups/prod`,
+		Args: cluster.CheckURL,
 	}, command.Spec{Needs: command.Members, Credentials: command.Instance, IsArgument: command.IsURL}, f.run)
 	flags := cmd.Flags()
 	cluster.AddClusterID(flags, &f.cluster)
-	flags.BoolVar(&f.repair, "repair", false, "compare with the running cluster, store the result in the archive, and repair it with a new full snapshot")
+	flags.BoolVar(&f.repair, "repair", false, "upload a new full snapshot if the archive is damaged, and store the result of the check in the archive")
 	f.etcd.Add(flags)
 	flags.AddFlag(config.Flags(&config.Config{}).Lookup("archive-kms-key"))
 	_ = flags.MarkHidden("archive-kms-key") // for the daemon

@@ -26,12 +26,13 @@ func newCACommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "ca",
 		Short: "print the cluster's CA certificate",
-		Long: `Print the CA certificate of a cluster that uses --authority-key.
+		Long: `Print the CA certificate with which clients verify the cluster. admit and cert
+write the same certificate as ca.pem, so you need this command mainly for
+clients in another account or region.
 
-The certificate is fetched from a member and verified against the public key in
-KMS, so neither DNS nor the network has to be trusted. Requires the
-kms:GetPublicKey permission, and a route to the members. admit and cert write the
-same file without one.`,
+The command fetches the certificate from a member, and verifies it against the
+CA key in KMS. It needs network access to the members, and the permission
+kms:GetPublicKey.`,
 		Example: "  etcd-appliance ca prod > ca.pem\n" +
 			"  etcd-appliance ca --authority-key alias/etcd-prod --endpoints https://prod.etcd-prod.internal:2379 > ca.pem",
 	}, command.Spec{Prints: command.Data}, func(ctx context.Context, call *command.Call) error {

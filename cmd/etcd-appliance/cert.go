@@ -41,19 +41,21 @@ func newCertCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "cert {--user NAME | --no-user}",
 		Short: "issue or renew a client certificate",
-		Long: `Issue a client certificate for a cluster that uses --authority-key, and print
-the connection settings. Run the command again to renew it. The private key is
-reused, so clients can reload the certificate at any time.
+		Long: `Get a client certificate, and print the settings with which to connect. The
+command writes ca.pem, NAME.pem and NAME.key to --dir. Run it again to renew the
+certificate. The private key stays the same, so clients can reload the files at
+any time.
 
-If etcd authentication is enabled, the certificate authenticates the client as
-the user NAME. Use --no-user for clients that authenticate with a password.
+On an application's machine, use --from. The cluster then issues the certificate
+to the machine's IAM role, which admit --role must have allowed. Add --install
+for a systemd timer that renews it. In a container, use --every instead.
 
-Applications use --from to request a certificate from a member, with the IAM
-role that admit has allowed. --install also sets up a systemd timer that renews
-it. In a container, use --every instead.
+As an operator, name the cluster instead. This needs the permission kms:Sign on
+the CA key. Anyone with that permission can issue a certificate for any user,
+including root.
 
-Without --from, the command requires the kms:Sign permission. Anyone with that
-permission can issue a certificate for any user, including root. etcd accepts a
+With authentication enabled, the certificate logs the client in as the etcd user
+NAME. Use --no-user for clients that log in with a password. etcd accepts a
 certificate until it expires.`,
 		Example: "  etcd-appliance cert prod --user app\n" +
 			"  etcd-appliance cert --user app --from prod.etcd-prod.internal --authority-key alias/etcd-prod --dir /etc/app --install",
@@ -61,17 +63,17 @@ certificate until it expires.`,
 		Prints: command.Script, When: func(_ *command.Call, spec *command.Spec) { spec.Endless = f.every != 0 },
 	}, f.run)
 	flags := cmd.Flags()
-	flags.StringVar(&f.User, "user", "", "etcd user (the certificate's common name)")
-	flags.StringVar(&f.From, "from", "", "request the certificate from this cluster (HOST or HOST:PORT) using your IAM role")
+	flags.StringVar(&f.User, "user", "", "`name` of the etcd user, which becomes the certificate's common name")
+	flags.StringVar(&f.From, "from", "", "request the certificate from the cluster at this `host` or host:port, using this machine's IAM role")
 	flags.BoolVar(&f.installs, "install", false, "with --from: also install and start a systemd timer that renews the certificate")
-	flags.StringVar(&f.Owner, "owner", "", "`user` or user:group that is to own the files")
+	flags.StringVar(&f.Owner, "owner", "", "`user` or user:group that owns the files")
 	flags.StringVar(&f.installed.Timer.Restart, "restart", "", "with --install: systemd `unit` to restart after each renewal")
 	flags.StringVar(&f.installed.UnitDir, "unit-dir", "/etc/systemd/system", "with --install: directory of the units")
 	_ = flags.MarkHidden("unit-dir") // the flag exists
-	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate at this interval, such as 8h")
+	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate at this interval, such as 8h (default: run once)")
 	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user, for password authentication or when authentication is disabled")
-	flags.StringVar(&f.Dir, "dir", ".", "output directory")
-	flags.IntVar(&f.days, "days", 90, "validity period in days")
+	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
+	flags.IntVar(&f.days, "days", 90, "`number` of days for which the certificate is valid")
 	cli.NamesCluster.Set(flags, "from")
 	cli.Selects.Set(flags, "owner", "restart", "unit-dir")
 	f.members.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})

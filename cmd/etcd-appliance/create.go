@@ -14,16 +14,26 @@ func newCreateCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "create",
 		Short: "create a cluster, or bring a deleted one back",
-		Long: `Create a cluster with CloudFormation, in the account and region of your AWS
-credentials. The command checks the network, shows the resources and their cost,
-and prompts for confirmation. It then builds the release with Go, unless you
-name one, and waits until the cluster serves.
+		Long: `Create a cluster as a CloudFormation stack, in the account and region of your
+AWS credentials. By default it has three instances, TLS, continuous backup to
+S3, and alarms. It needs subnets in three availability zones. The default VPC
+works.
 
-A cluster with the name of a deleted one gets its data, CA key, settings and
-release. Running the command again resumes it, or removes a failed stack and
-retries.`,
-		Example: "  etcd-appliance create prod --email you@example.org\n" +
-			"  etcd-appliance create prod --vpc vpc-0123456789abcdef0 --instances 5 --set LoadBalancer=on --dry-run",
+The command checks the network, shows the resources and their monthly cost, and
+prompts for confirmation. It returns when the cluster is healthy, after about
+ten minutes.
+
+The instances install a release: a package of the daemon and etcd. The command
+builds it from source, which needs Go. To use a finished package, add --release.
+
+If you use the name of a deleted cluster, the new cluster gets its data, CA key
+and settings, so clients keep their certificates.
+
+If you interrupt the command, AWS continues. Run it again to resume. After a
+failure, fix the cause and run it again: it removes the failed stack first.`,
+		Example: `  etcd-appliance create prod --email you@example.org
+  etcd-appliance create prod --instances 5 --set LoadBalancer=on --dry-run
+  etcd-appliance create prod --vpc vpc-0123456789abcdef0`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt, NeedsName: true}, func(ctx context.Context, c *command.Call) error {
 		r.Name, c.PublicWords = c.Name, r.PublicWords()

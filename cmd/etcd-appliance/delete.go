@@ -15,13 +15,20 @@ func newDeleteCommand() *cobra.Command {
 	var d lifecycle.Deletion
 	cmd := command.New(&cobra.Command{
 		Use:   "delete",
-		Short: "delete a cluster, and keep its archive",
-		Long: `Delete a cluster after its last writes are archived. The archive, the CA key and
-the hosted zone remain, so create with the same name brings the data back.
+		Short: "delete a cluster, but keep its backups",
+		Long: `Delete a cluster's instances and its stack. The command prompts you to type the
+cluster's name, and makes sure that the last writes are archived.
 
-With --purge, delete those too, if the stack has created them. This also works
-for up to 90 days after the cluster was deleted.`,
-		Example: "  etcd-appliance delete prod",
+The archive, the CA key, the hosted zone and the logs remain, so create with the
+same name brings the cluster back with its data. The key and the hosted zone
+cost about 1.50 USD a month, plus the storage.
+
+--purge deletes those too, except any that you supplied yourself. This cannot be
+undone. It also works for 90 days after a plain delete.
+
+If you interrupt the command, run it again to resume.`,
+		Example: `  etcd-appliance delete prod
+  etcd-appliance delete prod --purge`,
 	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
 		if c.Yes && !c.IsNamed { // a forgotten variable would decide
 			return cli.UsageError(errors.New("--yes requires --stack, or the name as an argument"))
@@ -30,6 +37,6 @@ for up to 90 days after the cluster was deleted.`,
 		return c.Session().Delete(ctx, d)
 	})
 	cmd.Flags().BoolVar(&d.Purge, "purge", false, "also delete all data, the CA key, the hosted zone and the logs")
-	cmd.Flags().BoolVar(&d.Force, "force", false, "continue although the last writes may not be archived")
+	cmd.Flags().BoolVar(&d.Force, "force", false, "delete the cluster even if its last writes may not be archived")
 	return cmd
 }

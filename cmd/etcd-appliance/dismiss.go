@@ -17,11 +17,14 @@ func newDismissCommand() *cobra.Command {
 	var members cluster.Flags
 	cmd := command.New(&cobra.Command{
 		Use:   "dismiss NAME",
-		Short: "retire an application, and stop warning of its certificate",
-		Long: `Delete the etcd user NAME, stop issuing certificates to its IAM roles, and stop
-warning of the expiry of its certificate. Its keys stay.
+		Short: "remove an application's user and access",
+		Long: `Undo admit. The command deletes the etcd user NAME, stops issuing certificates
+to its IAM roles, and ends the warning that its certificate expires. The
+application's keys stay. The command shows its plan and prompts for
+confirmation.
 
-With --keep-user, only the warning ends, until the user gets another certificate.`,
+With authentication enabled, the application is locked out immediately. Without
+it, its last certificate works until it expires.`,
 		Example: "  etcd-appliance dismiss app --stack prod",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
@@ -40,7 +43,7 @@ With --keep-user, only the warning ends, until the user gets another certificate
 		defer etcd.Close()
 		return d.Run(ctx, c.Terminal, etcd)
 	})
-	cmd.Flags().BoolVar(&d.KeepsUser, "keep-user", false, "keep the user and its IAM roles")
+	cmd.Flags().BoolVar(&d.KeepsUser, "keep-user", false, "only end the expiry warning, until the user gets another certificate")
 	members.Add(cmd.Flags())
 	return cmd
 }

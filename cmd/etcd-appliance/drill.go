@@ -21,26 +21,33 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
-const drillElsewhere = "the drill needs a machine in the VPC that is not a member; run it there with --stack, or create one with etcd-appliance template drill-host: docs/guarantees.md#run-a-failure-drill"
+const drillElsewhere = "the drill needs a machine in the VPC that is not a member; run it there with --stack, or create one with etcd-appliance template drill-host: " + docs.Pages + "guarantees.md#run-a-failure-drill"
 
 func newDrillCommand() *cobra.Command {
 	var o drill.Options
 	cmd := command.New(&cobra.Command{
 		Use:   "drill",
 		Short: "test that a stack recovers from failures without data loss",
-		Long: `Terminate a follower and the leader, refresh all instances, revert deleted keys
-and verify the archive, while a client writes through the cluster's DNS name.
-After each step, every member must have every acknowledged write.
+		Long: `Test in your own account that a cluster survives failures. While a client writes
+continuously, the drill reverts deleted keys, terminates a follower and the
+leader, replaces all instances, and verifies the archive. After each step, it
+checks that no acknowledged write is lost.
 
-The command shows its plan and prompts for confirmation. It stops at the first
-failure, and prints a report that omits account details. It needs a machine in
-the VPC that is not a member. From outside the VPC, it runs through Systems
-Manager on the instance that etcd-appliance template drill-host creates.`,
-		Example: "  etcd-appliance drill prod --total-loss",
+The cluster needs 3 or 5 healthy members and an archive. The drill must run on a
+machine in the VPC that is not a member. Create one with template drill-host.
+From outside the VPC, the command then runs there through Systems Manager:
+` + docs.Pages + `guarantees.md#run-a-failure-drill
+
+The command shows its steps and prompts for confirmation. It stops at the first
+failure, and ends with a summary that has no account details, so you can share
+it. If you interrupt it, a replacement that has started continues.`,
+		Example: `  etcd-appliance drill prod
+  etcd-appliance drill prod --total-loss`,
 	}, command.Spec{Needs: command.Members, Changes: command.AfterPrompt, Resumes: true, Send: sendDrill}, func(ctx context.Context, c *command.Call) error {
 		if err := openDrill(ctx, c, &o); err != nil {
 			return err
@@ -61,7 +68,7 @@ Manager on the instance that etcd-appliance template drill-host creates.`,
 		ui.WaitsFor(ctx, "the cluster to recover from this step")
 		return runDrill(ctx, c, d)
 	})
-	cmd.Flags().BoolVar(&o.TotalLoss, "total-loss", false, "also terminate all instances, and wait for the restore and the alarm; refused if the cluster has other keys")
+	cmd.Flags().BoolVar(&o.TotalLoss, "total-loss", false, "also terminate all instances, and wait for the automatic restore and its alarm; only for a cluster without application keys")
 	config.DurationVar(cmd.Flags(), &o.Patience, "step-timeout", 10*time.Minute, "maximum time to replace one instance")
 	cluster.AddNameserver(cmd.Flags(), &o.Nameserver)
 	return cmd

@@ -33,18 +33,23 @@ func newEtcdctlCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "etcdctl ARGUMENT...",
 		Short: "read or write keys with etcdctl",
-		Long: `Run etcdctl against the cluster, as the etcd user root. A command that may change
-something is confirmed first.
+		Long: `Run etcdctl, etcd's command line client, against the cluster as the etcd user
+root. You need no endpoints or certificates. The command prompts before anything
+that may change the cluster.
 
-If this machine has etcdctl and a route to the members, the command signs a
-certificate with your permission kms:Sign. Otherwise it runs on an instance, with
-your permission ssm:SendCommand. Systems Manager then records the arguments, the
-input and the output for 30 days, so the command asks before it sends or reads keys.
+If your machine has etcdctl and can reach the members, etcdctl runs there. This
+needs the permission kms:Sign on the CA key.
 
-An instance takes up to 16 KiB of input, and returns up to 4 MiB of output. A line
-with a password, a local file or a program to execute is not sent.`,
-		Example: "  etcd-appliance etcdctl --stack prod get /app/ --prefix\n  etcd-appliance etcdctl --stack prod member list -w table",
-		Args:    cobra.ArbitraryArgs,
+Otherwise it runs on an instance, which needs ssm:SendCommand. Systems Manager
+then stores the arguments, input and output for 30 days, so the command prompts
+before it sends or reads keys. Input is limited to 16 KiB, and output to 4 MiB.
+Passwords, local files and programs to execute are not sent to an instance.
+
+--yes skips both prompts. It is required if you pipe input to put or txn.`,
+		Example: `  etcd-appliance etcdctl --stack prod get /app/ --prefix
+  etcd-appliance etcdctl --stack prod put /app/greeting hello
+  etcd-appliance etcdctl --stack prod member list -w table`,
+		Args: cobra.ArbitraryArgs,
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, Prints: command.Data, PassesOn: true,
 		When: e.parse, Send: e.send,

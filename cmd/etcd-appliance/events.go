@@ -29,12 +29,15 @@ func newEventsCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "events",
 		Short: "show the cluster's event log",
-		Long: `Show cluster events, oldest first: instance, membership and leader changes,
-upgrades, restores, reports and operator commands.
+		Long: `Show what has happened to a cluster, oldest first: changes of instances, members
+and leaders, upgrades, restores, reported problems, and the commands that
+operators ran.
 
-Events are read from CloudWatch, so they outlive the instances and the stack.
-Without CloudWatch, only the local daemon's recent events are shown.`,
-		Example: "  etcd-appliance events prod --since 12h",
+The events come from CloudWatch, so you can also read those of a deleted
+cluster. If the cluster does not use CloudWatch, the command shows the recent
+events of one instance.`,
+		Example: `  etcd-appliance events prod
+  etcd-appliance events prod --since 12h`,
 	}, command.Spec{Needs: command.LogGroup, Credentials: command.Instance, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		settings, err := c.Config()
 		if err != nil {

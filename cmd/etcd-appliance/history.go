@@ -32,8 +32,11 @@ func newHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history [CLUSTER] {KEY | --prefix PREFIX} [s3://BUCKET/PREFIX]",
 		Short: "show the archived changes to a key or prefix",
-		Long: `Show the time, revision and new value of each archived change to a key, or to
-all keys with a prefix. The history continues across restores.`,
+		Long: `Show the time, revision and new value of each change to a key, or to all keys
+with a prefix. Use it to find the time for revert or restore.
+
+The changes come from the archive, so they include those from before a restore,
+and those of a deleted cluster. Times are in UTC.`,
 		Example: "  etcd-appliance history prod /app/database\n  etcd-appliance history prod --prefix /app/ --since 90m",
 		Args: func(cmd *cobra.Command, args []string) error {
 			keys, from := splitLocation(args)
@@ -64,7 +67,7 @@ all keys with a prefix. The history continues across restores.`,
 		access.WarnOfPatterns(c.Err, prefixes)
 		return cluster.ExplainArchive(printChanges(ctx, c, store, id, since.Time, wanted))
 	})
-	cmd.Flags().Var(&prefixes, "prefix", "show all keys with this `prefix`; can be repeated")
+	cmd.Flags().Var(&prefixes, "prefix", "show all keys with this `prefix`; repeatable")
 	since.Add(cmd.Flags(), "since", "24h")
 	cluster.AddClusterID(cmd.Flags(), &id)
 	return cmd

@@ -29,12 +29,18 @@ func newKeptCommand() *cobra.Command {
 	var k keptData
 	cmd := &cobra.Command{
 		Use:   "kept",
-		Short: "manage data kept from former members",
-		Long: `The daemon deletes a former member's data only if the cluster or the archive has
-a copy. Otherwise it keeps the data, and reports data_kept until you delete it.`,
+		Short: "list, compare or delete the old data of former members",
+		Long: `Kept data is the old data of a member that has left its cluster, for example in
+a restore or a recovery. It stays on the instance, or in the archive, until you
+delete it.
+
+If it may have writes that the cluster lacks, status reports data_kept. Look at
+those writes with kept diff, write the ones that you need again, and then run
+kept delete.`,
+		Example: `  etcd-appliance kept list prod`,
 	}
-	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data directory (default: the daemon's)")
-	cmd.PersistentFlags().StringVar(&k.location, "archive", "", "s3://BUCKET/PREFIX (default: the daemon's)")
+	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data `directory` (default: the daemon's)")
+	cmd.PersistentFlags().StringVar(&k.location, "archive", "", "`URL` of the archive, as s3://BUCKET/PREFIX (default: the daemon's)")
 	cli.Manual.Set(cmd.PersistentFlags(), "data-dir", "archive")
 	cli.Selects.Set(cmd.PersistentFlags(), "archive")
 	for _, mark := range []cli.Mark{cli.LocalFile, cli.NamesCluster, cli.NeedsNoAWS} {
@@ -163,8 +169,11 @@ func newKeptDeleteCommand(k *keptData) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete [CLUSTER] NAME",
 		Short: "delete kept data and clear its report",
-		Long: `Delete a kept directory from its instance, and dismiss its notice in the
-archive. Any archived copy remains until you delete it from S3.`,
+		Long: `Delete kept data from its instance, and clear its data_kept report. kept list
+shows the names. The command prompts for confirmation.
+
+This cannot be undone, so first check with kept diff that you need none of its
+writes. A copy in the archive remains until you delete it from S3.`,
 		Example: "  etcd-appliance kept delete prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -215,12 +224,12 @@ func (k *keptData) delete(ctx context.Context, out io.Writer, item keptItem) err
 		return nil
 	}
 	if k.store == nil {
-		return cli.WithHint(errors.New("the notice in the archive is not dismissed"), "run the command again with --archive")
+		return cli.WithHint(errors.New("the report in the archive is not cleared"), "run the command again with --archive")
 	}
 	if err := archive.Dismiss(ctx, k.store, item.notice); err != nil {
-		return cluster.ExplainArchive(fmt.Errorf("dismiss %s in the archive: %w", item.notice, err))
+		return cluster.ExplainArchive(fmt.Errorf("clear the report of %s in the archive: %w", item.notice, err))
 	}
-	fmt.Fprintf(out, "Dismissed %s in the archive\n", item.notice)
+	fmt.Fprintf(out, "Cleared the report of %s in the archive\n", item.notice)
 	return nil
 }
 

@@ -43,13 +43,16 @@ func newKeptDiffCommand(k *keptData, inherited *pflag.FlagSet) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff [CLUSTER] NAME|DIRECTORY",
 		Short: "show kept writes that are missing from the cluster",
-		Long: `Compare kept data, including unapplied writes in its write-ahead log, with the
-cluster at the same revision. Show each write that the cluster lacks, and then
-the keys that differ for another reason, such as damage. The command is
-read-only.
+		Long: `Compare kept data with the running cluster, and show each write that the cluster
+lacks. kept list shows the names. The command changes nothing, so write the
+values that you need again yourself.
 
-With --json, print one line per write, with base64-encoded "key" and "value"
-fields, one "differs" line per other key, and a summary line.`,
+Keys that differ for another reason, such as damage, are listed separately. Do
+not copy those.
+
+With --json, each write is one line with the fields "key" and "value" in base64.
+Each other difference is a line with the field "differs", and the last line is a
+summary.`,
 		Example: "  etcd-appliance kept diff prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -69,7 +72,7 @@ fields, one "differs" line per other key, and a summary line.`,
 	})
 	cmd.Flags().AddFlagSet(inherited) // the connection uses the same --data-dir
 	d.etcd.Add(cmd.Flags())
-	cmd.Flags().IntVar(&d.limit, "limit", 100, "maximum number of keys to show; -1 for all, the default with --json")
+	cmd.Flags().IntVar(&d.limit, "limit", 100, "maximum `number` of keys to show; -1 for all (default: 100, or all with --json)")
 	return cmd
 }
 

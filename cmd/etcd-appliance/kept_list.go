@@ -30,8 +30,11 @@ type listedData struct {
 
 func newKeptListCommand(k *keptData) *cobra.Command {
 	return command.New(&cobra.Command{
-		Use:     "list",
-		Short:   "list the kept data on the instances and in the archive",
+		Use:   "list",
+		Short: "list the kept data on the instances and in the archive",
+		Long: `List the old data of former members, where each copy is, and whether it may have
+writes that the cluster lacks. The command reads the archive, and queries each
+instance through Systems Manager.`,
 		Example: "  etcd-appliance kept list prod",
 	}, command.Spec{Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		k.target = c.Target

@@ -19,10 +19,13 @@ func newListCommand() *cobra.Command {
 	return command.New(&cobra.Command{
 		Use:   "list",
 		Short: "list the clusters of a region",
-		Long: `List the clusters that create or the templates have made, with the health that they
-last sent to CloudWatch. A deleted cluster is listed while create can bring it
-back: for 90 days, unless it was purged.`,
-		Example: "  etcd-appliance list --region eu-central-1",
+		Long: `List the clusters in an AWS region, with their health, etcd version and size.
+The health is what each cluster last sent to CloudWatch.
+
+A deleted cluster is listed for 90 days, because create can bring it back. One
+that was deleted with --purge is not listed.`,
+		Example: `  etcd-appliance list
+  etcd-appliance list --region eu-central-1`,
 	}, command.Spec{Needs: command.Account, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		clusters, err := c.Session().List(ctx)
 		switch {

@@ -32,12 +32,14 @@ func newLogsCommand() *cobra.Command {
 	var f logsFlags
 	cmd := command.New(&cobra.Command{
 		Use:   "logs [CLUSTER] [INSTANCE]",
-		Short: "show the log of an instance, or of all",
-		Long: `Show what the daemon and etcd have logged, from CloudWatch. That log has no keys or
-values, and outlives the instance.
+		Short: "show the log of one instance or all",
+		Long: `Show the log of the daemon and etcd, for one instance or for all. The log comes
+from CloudWatch, so you can also read that of a terminated instance. It contains
+no keys or values.
 
-If an instance has sent no log, as after a failed boot, show the output of its
-installation and its journal through Systems Manager, or else its serial console.`,
+If an instance has sent no log, as after a failed boot, the command shows its
+installation output and systemd journal through Systems Manager. If that fails
+too, it shows the serial console.`,
 		Example: "  etcd-appliance logs prod --level warn\n  etcd-appliance logs prod i-0123456789abcdef0 --follow",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && !states.IsInstanceID(args[0]) {
@@ -55,11 +57,11 @@ installation and its journal through Systems Manager, or else its serial console
 		},
 	}, f.run)
 	flags := cmd.Flags()
-	flags.IntVar(&f.Lines, "lines", 100, "`number` of lines of each instance, from the end; with --since, all unless this is set")
+	flags.IntVar(&f.Lines, "lines", 100, "`number` of most recent lines to show for each instance (default: 100, or all with --since)")
 	f.since.Add(flags, "since", "")
 	config.AddSetting(flags, "level", &f.level, "info", config.OneOf("info", "warn", "error")).Usage = "the lowest `level` to show: info, warn or error (default: info)"
 	flags.BoolVar(&f.follow, "follow", false, "show new lines until Ctrl-C")
-	flags.BoolVar(&f.journal, "journal", false, "read the instance's own journal, which Systems Manager then records")
+	flags.BoolVar(&f.journal, "journal", false, "read the instance's systemd journal instead; Systems Manager stores the output")
 	config.AddSettings(flags, config.Usage{"config", "the daemon's configuration file"}, config.Usage{"log-group", "the cluster's log group"})
 	cmd.MarkFlagsMutuallyExclusive("journal", "follow")
 	cmd.MarkFlagsMutuallyExclusive("journal", "json")
@@ -83,7 +85,7 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 	case f.Lines < 1 || f.Lines > mostLogLines:
 		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --lines: %d is out of range", f.Lines), fmt.Sprint("use a number from 1 to ", mostLogLines)))
 	case c.Stack == nil && (len(f.Instances) == 0 || f.journal):
-		return cli.UsageError(cli.WithHint(errors.New("no other machine is specified"), "name the cluster; on an instance, run journalctl --unit etcd-appliance"))
+		return cli.UsageError(cli.WithHint(errors.New("no cluster specified"), "name the cluster; on an instance, run journalctl --unit etcd-appliance"))
 	case len(f.Instances) == 0 && c.Stack.Group == "":
 		return c.Stack.Missing()
 	case len(f.Instances) == 0:
@@ -137,7 +139,7 @@ func (f *logsFlags) printMachines(ctx context.Context, c *command.Call, instance
 	}
 	var failed []error
 	for _, id := range instances {
-		text, source, unreachable := "", "journal", errors.New("it is no running instance of the cluster")
+		text, source, unreachable := "", "journal", errors.New("it is not a running instance of the cluster")
 		if c.Stack.Runs(id) {
 			text, unreachable = logs.Journal(ctx, shell, id, f.Lines, f.Since)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 func main() { cli.Main(newRootCommand()) }
@@ -17,14 +18,22 @@ func newRootCommand() *cobra.Command {
 	root := cli.NewRoot(&cobra.Command{
 		Use:     "etcd-appliance",
 		Version: version,
-		Long: `etcd-appliance runs etcd on the instances of an EC2 auto-scaling group, as one
-cluster that forms, repairs and publishes itself.`,
+		Long: `etcd-appliance runs an etcd cluster in an EC2 Auto Scaling group. The cluster
+replaces failed members and backs up every change to S3.
+
+If you are new, create your first cluster with this guide:
+` + docs.Pages + `get-started.md
+
+Run the commands on your own machine, with AWS credentials. Name the cluster
+with --stack or ETCD_APPLIANCE_STACK, or as the argument CLUSTER. A command that
+needs an instance runs there through AWS Systems Manager. To see what a command
+would change, add --dry-run.`,
 		Example: "  $ etcd-appliance create prod --email you@example.org\n  $ etcd-appliance status prod",
 	})
 	cli.AddTask(root, "Everyday",
 		newCreateCommand(), newListCommand(), newStatusCommand(), newAdmitCommand(), newEtcdctlCommand(), newLogsCommand(),
 		newReplaceCommand(), newUpdateCommand(), newRevertCommand(), newSnapshotCommand(), newDeleteCommand())
-	cli.AddTask(root, "Look closer", newSettingsCommand(), newEventsCommand(), newHistoryCommand(), newSlowCommand(), newDrillCommand())
+	cli.AddTask(root, "Diagnose", newSettingsCommand(), newEventsCommand(), newHistoryCommand(), newSlowCommand(), newDrillCommand())
 	cli.AddTask(root, "Recover", newRestoreCommand(), newRecoverCommand(), newArchiveCommand(), newKeptCommand())
 	cli.AddTask(root, "Upgrade and migrate", newPreflightCommand(), newRollCommand(), newUnlockCommand(), newMigrateCommand())
 	cli.AddTask(root, "Manage certificates", newCertCommand(), newAllowCommand(), newDismissCommand(), newCACommand(), newSecureCommand(), newRekeyCommand())

@@ -28,9 +28,9 @@ func newManCommand() *cobra.Command {
 func writeManual(out io.Writer, root *cobra.Command) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH ETCD-APPLIANCE 1 \"\" \"etcd-appliance %s\" \"User Commands\"\n", roff(root.Version))
-	b.WriteString(".SH NAME\netcd-appliance \\- runs etcd on the instances of an EC2 auto-scaling group\n")
+	b.WriteString(".SH NAME\netcd-appliance \\- runs etcd on the instances of an EC2 Auto Scaling group\n")
 	b.WriteString(".SH SYNOPSIS\n.B etcd-appliance\n.I COMMAND\n.RI [ flags ]\n")
-	b.WriteString(".SH DESCRIPTION\nThe instances of one auto-scaling group form, repair, upgrade and publish one etcd cluster.\nThe command\n.B run\nstarts the daemon.\n")
+	b.WriteString(".SH DESCRIPTION\nThe instances of one Auto Scaling group form, repair, upgrade and back up one etcd cluster.\nThe command\n.B run\nstarts the daemon.\n")
 	b.WriteString(".SH COMMANDS\n")
 	for _, c := range root.Commands() {
 		if c.IsAvailableCommand() && c.Name() != "help" {

@@ -15,7 +15,7 @@ func TestManual_ContainsCommandsAndFlags(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, errs.String())
 	}
 	page := out.String()
-	for _, want := range []string{".SS run\n", ".SS template cloud\\-init\n", "\\-\\-on\\-total\\-loss ACTION", ".SS completion bash\n", "\n.B \\-o, \\-\\-output string\n"} {
+	for _, want := range []string{".SS run\n", ".SS template cloud\\-init\n", "\\-\\-on\\-total\\-loss ACTION", ".SS completion bash\n", "\n.B \\-o, \\-\\-output file\n"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page does not contain %q", want)
 		}

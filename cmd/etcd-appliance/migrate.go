@@ -12,41 +12,66 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/migrate"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 func newMigrateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate",
 		Short: "move a running cluster into the group, or out of it",
-		Long: `A group with the setting --join joins an existing cluster. These commands connect the
-two CAs, and end the migration in either direction: docs/migrate.md.`,
+		Long: `Move an existing etcd cluster into an Auto Scaling group without downtime, or
+move it out again. The members outside the group are called external members.
+
+To move in:
+  1. Run preflight --join on one of the old machines.
+  2. Run create with the parameters that preflight prints.
+  3. While create waits, run migrate trust. The instances then join the cluster.
+  4. Point the clients at the group, and run migrate finish.
+
+Until you finish, migrate leave cancels the move. Read the guide before you
+start:
+` + docs.Pages + `migrate.md`,
 	}
 	commit := newMigrationCommand((*operation.Migrate).Commit, command.Spec{}, &cobra.Command{
 		Use:   "commit",
 		Short: "let all instances vote, so that the quorum depends on the group",
-		Long: `Until you commit, fewer instances vote than there are old members, so those alone are a
-quorum. finish commits too. Run this command before you move the clients if the cluster has
-one or two old members. migrate leave still cancels the migration afterwards.`,
+		Long: `Make all instances voters. Until you commit, fewer instances vote than there are
+old members, so the old members keep a quorum without the group. Afterwards, the
+cluster depends on the group.
+
+You need this command only if the cluster has one or two old members. Run it
+before you move the clients. Otherwise migrate finish commits for you.
+
+The command prompts for confirmation, and is safe to repeat. migrate leave can
+still cancel the migration afterwards.`,
 	})
 	finish := newMigrationCommand((*operation.Migrate).Finish, command.Spec{Needs: command.Members, Credentials: command.Instance, Resumes: true}, &cobra.Command{
 		Use:   "finish",
-		Short: "remove the external members",
-		Long: `Show whether clients still use the external members, and prompt for confirmation. Then let
-all instances vote, and remove those members one at a time. This cannot be undone. If the
-command is interrupted, run it again.`,
+		Short: "complete a move into the group, and remove the external members",
+		Long: `Complete a move into the group: make all instances voters, and remove the
+external members one at a time. This cannot be undone.
+
+The command first measures the client traffic, and refuses while clients still
+use the external members. It then prompts for confirmation. If you interrupt it,
+run it again to continue.`,
 	})
 	leave := newMigrationCommand((*operation.Migrate).Leave, command.Spec{
 		IfMissing: "to remove what a deleted group has left, give --join, --ca-cert and --ca-key instead of --stack",
 	}, &cobra.Command{
 		Use:     "leave",
 		Aliases: []string{"cancel"},
-		Short:   "leave the cluster to the external members",
-		Long: `Show whether clients still use the instances, and prompt for confirmation. Then scale the
-group to 0, and delete the daemons' keys from the cluster. This cancels a move into the group,
-or completes a move out of it. If the command is interrupted, run it again.
+		Short:   "remove the group from the cluster, to cancel a move in or complete a move out",
+		Long: `Leave the cluster to the external members: scale the group to 0, and delete the
+daemons' keys from the cluster. This cancels a move into the group, or completes
+a move out of it. The external members must have a quorum of their own.
 
-If the group is deleted or unreachable, give --join and the old CA instead of --stack. The
-command then removes the members that the group has left behind.`,
+The command first measures the client traffic, and refuses while clients still
+use the instances. It then prompts for confirmation. If you interrupt it, run it
+again to continue.
+
+If the group is deleted or unreachable, give --join and the old CA instead of
+the cluster's name. The command then removes the members that the group has left
+behind.`,
 	})
 	leave.Example += "\n  etcd-appliance migrate leave --join 10.0.0.5 --ca-cert ca.crt --ca-key ca.key"
 	cmd.AddCommand(newMigrateTrustCommand(), commit, finish, leave, newMigrateCertCommand())
@@ -71,10 +96,10 @@ func newMigrationCommand(run func(*operation.Migrate, context.Context) (operatio
 		}
 		return err
 	})
-	o.Add(cmd.Flags(), migrate.JoinUsage, config.Usage{"group", "auto-scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
+	o.Add(cmd.Flags(), migrate.JoinUsage, config.Usage{"group", "Auto Scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
 	if name != "commit" {
 		cmd.Flags().DurationVar(&m.Observe, "observe", 10*time.Second, "how long to count the requests of clients")
-		cmd.Flags().BoolVar(&m.Force, "force", false, "continue although clients use the members that are removed")
+		cmd.Flags().BoolVar(&m.Force, "force", false, "continue even if clients still use the members to be removed")
 	}
 	if name == "leave" {
 		ca.Add(cmd.Flags())

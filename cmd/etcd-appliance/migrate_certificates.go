@@ -20,6 +20,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 )
@@ -30,10 +31,14 @@ func newMigrateTrustCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "trust --ca-cert FILE --ca-key FILE",
 		Short: "make the existing cluster and the group trust each other",
-		Long: `Run the checks of preflight, and sign the group's CA with the existing cluster's. The
-instances then join. No existing member restarts, and clients keep their certificates.
+		Long: `Let the group's instances join an existing cluster that uses TLS. The command
+runs the checks of preflight, and signs the group's CA with the existing
+cluster's CA. It does not prompt. No existing member restarts, and clients keep
+their certificates.
 
-The private key does not leave this machine. The certificates are stored in the archive.`,
+Run it on one of the old machines, with credentials that may sign with the
+group's CA key and write to its archive. The old CA's private key does not leave
+this machine.`,
 		Example: "  etcd-appliance migrate trust prod --ca-cert ca.crt --ca-key ca.key",
 	}, command.Spec{Changes: command.NoPrompt}, func(ctx context.Context, call *command.Call) error {
 		c, key, err := openCAKey(ctx, call, &o)
@@ -41,7 +46,7 @@ The private key does not leave this machine. The certificates are stored in the 
 			return err
 		}
 		if len(c.Join) == 0 || c.Archive == "" {
-			return cli.UsageError(cli.WithHint(errors.New("the group needs the settings --join and --archive"), "see docs/migrate.md"))
+			return cli.UsageError(cli.WithHint(errors.New("the group needs the settings --join and --archive"), "see "+docs.Pages+"migrate.md"))
 		}
 		trust, err := crossSign(key, c.ClusterName, &ca)
 		if err != nil {
@@ -60,7 +65,7 @@ The private key does not leave this machine. The certificates are stored in the 
 		if err := connect.CrossTrustIn(c.Archive).Write(ctx, c.ArchiveKey, key, c.ClusterName, trust); err != nil {
 			return err
 		}
-		fmt.Fprintln(call.Out, "The instances now join, as many as leave the old members a quorum. Follow them with etcd-appliance status --watch.")
+		fmt.Fprintln(call.Out, "The instances now join. Some wait, so that the old members keep a quorum of their own. Follow them with etcd-appliance status --watch")
 		return nil
 	})
 	o.Add(cmd.Flags(), migrate.JoinUsage, migrate.PeerPortUsage, config.Usage{"archive", "the group's archive"})
@@ -104,9 +109,13 @@ func newMigrateCertCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "cert HOST...",
 		Short: "create the certificates of an external member, to move out",
-		Long: `Write a private key, a server and a peer certificate for the given IP addresses and DNS
-names of one machine, and the two CA certificates. They are valid for a year. A peer
-certificate grants full access to the cluster.`,
+		Long: `Create the TLS files for a member outside the group, so that you can move the
+cluster out. Give all IP addresses and DNS names of one machine.
+
+The command writes a private key, a server certificate, a peer certificate and
+two CA certificates to --dir, and prints the environment variables for etcd. The
+certificates are valid for a year. Protect the files: a peer certificate grants
+full access to the cluster.`,
 		Example: "  etcd-appliance migrate cert --stack prod --dir /etc/etcd/pki 10.0.0.5",
 		Args:    cobra.MinimumNArgs(1),
 	}, command.Spec{Changes: command.NoPrompt, Prints: command.Script}, func(ctx context.Context, call *command.Call) error {

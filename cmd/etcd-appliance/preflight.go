@@ -40,16 +40,20 @@ func newPreflightCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "preflight {--to X.Y | --join HOSTS}",
 		Short: "check a running cluster before an upgrade or a migration",
-		Long: `Check the members, the group, the installed servers and the daemon's configuration,
-and print a line for each requirement of an upgrade: pass, warn or FAIL, the current
-state, and how to fix it. It changes nothing in the cluster. To test permissions, it sets
-the tag etcd-preflight of the group, which nothing reads. If there is an archive, it
-creates a small object there. On an instance it measures the disk for half a second, with
-writes of 2 KiB. The exit code is 1 if a check fails.
+		Long: `Check that a cluster is ready for an upgrade or a migration. Each check prints
+pass, warn or FAIL, with how to fix a problem. The exit code is 1 if a check
+fails.
 
-Without --to, it checks whether the group can join the cluster of --join: versions,
-certificates, the members' hashes and settings, and the network in both directions. It
-prints the parameters that the stack needs. Run it on a machine of that cluster.`,
+Before an upgrade, use --to. The command checks the members, the Auto Scaling
+group, the installed etcd versions and the daemon's settings.
+
+Before you migrate an existing cluster, use --join on one of its machines. The
+command checks versions, certificates, data, settings and the network, and
+prints the parameters for create.
+
+It changes no data. To test permissions, it sets the group's unused tag
+etcd-preflight, and writes a small object to the archive. On an instance, it
+also measures the disk for half a second.`,
 		Example: "  etcd-appliance preflight prod --to 3.7\n  etcd-appliance preflight --join 10.0.0.5 --ca-cert ca.crt --ca-key ca.key",
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Lists: true,
@@ -98,9 +102,9 @@ prints the parameters that the stack needs. Run it on a machine of that cluster.
 		seen.AccessFix = cluster.AccessHint(ctx, errors.Join(seen.ListErr, seen.LockErr), "", members...)
 		return preflight.Report(call.Out, preflight.Checks(&seen), call.JSON)
 	})
-	o.Add(cmd.Flags(), config.Usage{"etcd-dir", "directory that contains X.Y/etcd"}, config.Usage{"group", "auto-scaling group (default: that of a member's instance)"}, config.Usage{"archive", "location of the archive to check"},
+	o.Add(cmd.Flags(), config.Usage{"etcd-dir", "directory that contains X.Y/etcd"}, config.Usage{"group", "Auto Scaling group (default: that of a member's instance)"}, config.Usage{"archive", "location of the archive to check"},
 		migrate.JoinUsage, migrate.PeerPortUsage)
-	cmd.Flags().StringVar(&to, "to", "", "the `minor` version to upgrade to")
+	cmd.Flags().StringVar(&to, "to", "", "minor `version` to upgrade to, such as 3.7")
 	cluster.AddNameserver(cmd.Flags(), &nameserver)
 	ca.Add(cmd.Flags())
 	return cmd

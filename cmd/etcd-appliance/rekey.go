@@ -9,6 +9,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/tlschange"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 func newRekeyCommand() *cobra.Command {
@@ -18,21 +19,27 @@ func newRekeyCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "rekey",
 		Short: "rotate the CA key and invalidate all old certificates",
-		Long: `Rotate the CA key of an encrypted cluster without downtime, and wait for
-completion.
+		Long: `Replace the cluster's CA key with a new KMS key, without downtime. This
+invalidates all old certificates, for example after one was stolen.
 
-The members restart one at a time, leader last: first to trust the new key, then
-to use certificates signed by it. Clients are not affected.
+It takes three steps:
+  1. Run the command with --new-key. Each member restarts twice, one at a time.
+     Both old and new certificates then work.
+  2. Give the new key the cluster's alias, and renew all client certificates.
+  3. Run the command again with --close-old. Each member restarts once more, and
+     then rejects the old certificates.
 
-Once your clients have new certificates, run the command again with --close-old.
-The members restart once more and reject all certificates signed by the old key,
-so clients that still use them lose access. Do this immediately if the old key
-or a certificate is compromised.
+During an attack, do step 3 immediately, although it locks out your clients
+until they renew. The guide also shows how to create the key and update the
+stack:
+` + docs.Pages + `identity.md#rotate-the-key
 
-Requires permissions to describe the group and its instances, tag the group and
-read the public keys, and kms:Sign unless it runs as root on an instance or
-through Systems Manager. If you interrupt the command, run it again to resume.
-With --cancel, the same command takes a step back that no member has begun.`,
+The command prompts for confirmation. It needs permission to describe and tag
+the group, to describe its instances, and to read both public keys. If this
+machine can reach the members, it also needs kms:Sign.
+
+If you interrupt it, run it again to resume, or with --cancel before the first
+member has restarted.`,
 		Example: "  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab\n" +
 			"  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab --close-old",
 	}, command.Spec{Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {

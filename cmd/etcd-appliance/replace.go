@@ -24,9 +24,17 @@ func newReplaceCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "replace [CLUSTER] INSTANCE",
 		Short: "replace one instance",
-		Long: `Terminate an instance through its group, and wait until its replacement is a
-healthy voter. The command refuses if the other members would have no quorum, or
-if the instance may have the only copy of a write.`,
+		Long: `Terminate one instance, and wait until the Auto Scaling group has replaced it.
+The new instance gets its data from the other members. The old instance's
+volumes are deleted.
+
+The command shows its plan and prompts for confirmation. It refuses if the other
+members would have no quorum, or if the instance may have the only copy of a
+write.
+
+If you interrupt the command, the replacement continues. Wait until status shows
+that the cluster is healthy before you replace another instance. status also
+lists the instance IDs.`,
 		Example: "  etcd-appliance replace prod i-0123456789abcdef0",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || !states.IsInstanceID(args[0]) {
@@ -51,8 +59,8 @@ if the instance may have the only copy of a write.`,
 		}
 		return r.Run(ctx)
 	})
-	cmd.Flags().BoolVar(&r.Force, "force", false, "continue although that may cost the quorum or writes")
-	config.DurationVar(cmd.Flags(), &r.Timeout, "step-timeout", 30*time.Minute, "maximum time until the new instance is a voter")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "terminate the instance even if the cluster may lose its quorum or writes")
+	config.DurationVar(cmd.Flags(), &r.Timeout, "step-timeout", 30*time.Minute, "how long to wait for the new instance to become a voter")
 	return cmd
 }
 

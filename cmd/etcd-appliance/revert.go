@@ -22,16 +22,24 @@ func newRevertCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "revert [CLUSTER] {--prefix PREFIX | --match PATTERN}... --at TIME [s3://BUCKET/PREFIX]",
 		Short: "revert keys in a running cluster to a point in time",
-		Long: `Show how the selected keys have changed since a point in time. With --yes,
-restore the old values and, unless --no-delete or --only-deleted is set, delete
-keys created since then. Other keys are not affected, and nothing restarts.
+		Long: `Undo changes to selected keys, such as an accidental deletion. The keys get the
+values that they had at the time of --at, which the command reads from the
+archive. Other keys are not affected, and nothing restarts. To find the right
+time, use history.
 
-Writes made after the command starts are kept. Running the same command again
-resumes it, and keeps them too unless you add --again. Once it has ended, a
-relative time such as 90m is a new request. Keys that had a lease or were
-created with one are ignored: they belong to the client that renews it.`,
-		Example: "  etcd-appliance revert prod --prefix /app/ --at '2026-12-17 10:32'\n" +
-			"  etcd-appliance revert prod --match '/services/*/config' --only-deleted --at 90m --yes",
+Without --yes, the command only shows a preview: + for a key that comes back,  
+for one that gets its old value, and - for one that is deleted.
+
+Keys that were created after --at are deleted. To keep them, add --no-delete.
+Keys with a lease are skipped, because they belong to the client that renews the
+lease. Writes made after the command starts are kept.
+
+A revert of up to 100 keys and 1 MiB is atomic. A larger one is written in
+parts. If it is interrupted, run the same command again to resume. Rerunning a
+finished revert with a relative time, such as --at 10m, starts a new revert.`,
+		Example: `  etcd-appliance revert prod --prefix /app/ --at 10m
+  etcd-appliance revert prod --prefix /app/ --at 10m --yes
+  etcd-appliance revert prod --match '/services/*/config' --only-deleted --at '2026-12-17 10:32'`,
 		Args: cluster.CheckURL,
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Resumes: true, Prints: command.Data, IsArgument: command.IsURL,
@@ -68,15 +76,15 @@ created with one are ignored: they belong to the client that renews it.`,
 		return revert.Run(ctx, c.Terminal, etcd, store, e.Dir, r)
 	})
 	flags := cmd.Flags()
-	flags.Var((*ui.Repeated)(&r.Prefixes), "prefix", "revert the keys with this `prefix`; can be repeated")
-	flags.Var((*ui.Repeated)(&r.Patterns), "match", "revert only the keys that match this `pattern`, in which * is any text; can be repeated")
+	flags.Var((*ui.Repeated)(&r.Prefixes), "prefix", "revert the keys with this `prefix`; repeatable")
+	flags.Var((*ui.Repeated)(&r.Patterns), "match", "revert only the keys that match this `pattern`, in which * is any text; repeatable")
 	at.Add(flags, "at", "")
 	flags.BoolVar(&r.Apply, "apply", false, "the same as --yes")
-	flags.Lookup("yes").Usage = "write the old values"
+	flags.Lookup("yes").Usage = "apply the changes, instead of showing a preview"
 	flags.BoolVar(&r.NoDelete, "no-delete", false, "keep keys created after --at")
 	flags.BoolVar(&r.OnlyDeleted, "only-deleted", false, "bring back deleted keys, and change no key that exists")
-	flags.Var((*ui.Revision)(&r.KeepAfter), "keep-after", "keep the writes after this `revision`, to apply a preview or resume a run (default: the current one)")
-	flags.BoolVar(&r.Again, "again", false, "make a new plan although the same command has run before")
+	flags.Var((*ui.Revision)(&r.KeepAfter), "keep-after", "keep the writes after this `revision`; a preview prints the value that applies exactly its plan (default: the current revision)")
+	flags.BoolVar(&r.Again, "again", false, "start a new revert, instead of resuming an earlier run of the same command")
 	cluster.AddClusterID(flags, &r.Target.Cluster)
 	cli.Public.Set(flags, "at", "keep-after")
 	e.Add(flags)

@@ -44,25 +44,30 @@ func newRollCommand() *cobra.Command {
 	var f rollFlags
 	cmd := command.New(&cobra.Command{
 		Use:   "roll",
-		Short: "perform a rolling upgrade to another etcd minor version",
-		Long: `Upgrade every member to another etcd minor version, and wait until the cluster
-is healthy.
+		Short: "upgrade etcd to another minor version, one member at a time",
+		Long: `Upgrade etcd to another minor version without downtime. The members restart one
+at a time, the leader last. The cluster needs 3 or 5 healthy members, and the
+instances must have the new version installed. Run preflight first to check
+that.
 
-By default, members are upgraded in place: the command sets the group's
-etcd-version tag, and each daemon upgrades in turn while all other members are
-healthy. With --replace, it terminates the instances one at a time, leader last.
-The launch template must already specify the new version.
+The command prompts for confirmation, sets the group's etcd-version tag, and
+waits until all members are upgraded and healthy. It stops at the first problem.
+A member that fails to start rolls back and halts the upgrade: fix the cause,
+and run unlock.
 
-Before each termination, and at the end, every instance must be a healthy voter
-in the same cluster, the upgrade lock must be free, and DNS and the claim must
-be correct. The command stops at the first problem. Ctrl-C does not cancel an
-in-place upgrade: the daemons complete it. --cancel does, until the first member
-is upgraded. To resume with --replace, run the same command again.
+If you interrupt the command, the upgrade continues. Run it again to follow it.
+Until the first member is upgraded, the same command with --cancel cancels it.
 
-Requires permissions to describe the group and its instances, to tag the group
-or terminate its instances, and to read the --bucket, if any. Without --stack,
-the hosted zone must be resolvable and the client ports reachable.`,
-		Example: "  etcd-appliance roll prod --to 3.7\n  etcd-appliance roll prod --to 3.7 --replace",
+--replace is for a group without a stack. It terminates the instances one at a
+time, and the launch template must already have the new version. If you
+interrupt it, run it again to continue.
+
+The command needs permission to describe the group and its instances, to tag the
+group or terminate its instances, and to read the --bucket, if there is one.
+Without --stack, this machine must resolve the hosted zone and reach the
+members.`,
+		Example: `  etcd-appliance roll prod --to 3.7
+  etcd-appliance roll prod --to 3.7 --cancel`,
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt, Resumes: true, Prints: command.Data,
 		When: func(_ *command.Call, spec *command.Spec) {
@@ -83,7 +88,7 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 	cli.Public.Set(flags, "to")
 	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
 	cluster.AddConnection(flags, []config.Usage{
-		{"group", "auto-scaling group name (default: this instance's)"},
+		{"group", "Auto Scaling group name (default: this instance's)"},
 		{"hosted-zone", "name of the hosted zone with the cluster's DNS records"},
 		{"bucket", "S3 bucket for the claim (default: the hosted zone)"},
 		{"peer-port", "etcd peer port"},

@@ -8,6 +8,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/tlschange"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 func newSecureCommand() *cobra.Command {
@@ -16,18 +17,22 @@ func newSecureCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "secure",
 		Short: "enable TLS on a running cluster, using a KMS key",
-		Long: `Enable TLS on an unencrypted cluster without downtime, and wait for completion.
+		Long: `Enable TLS on an unencrypted cluster, without downtime. A cluster made with
+create has TLS by default. You need etcd 3.5 or later, 3 or 5 members, and a KMS
+key to use as the CA key:
+` + docs.Pages + `identity.md#create-the-key
 
-The command sets the group's etcd-authority-key tag. The members then restart
-one at a time, leader last: first to load certificates, then to enable peer TLS.
-Clients can then use both HTTP and HTTPS.
+It takes three steps:
+  1. Run the command with --authority-key. Each member restarts twice, one at a
+     time. Clients can then use both HTTP and HTTPS.
+  2. Switch all clients to HTTPS.
+  3. Run the command with --close-http. Each member restarts once more, and then
+     rejects plain HTTP.
 
-Once all clients use HTTPS, run the command again with --close-http. The members
-restart once more and reject plain HTTP.
-
-Requires permissions to describe the group and its instances, and to tag the
-group. Ctrl-C does not cancel the change. Run the same command again to follow
-its progress, or with --cancel to take it back before a member has restarted.`,
+The command prompts for confirmation, and needs permission to describe and tag
+the group and to describe its instances. If you interrupt it, the change
+continues. Run it again to follow it, or with --cancel before the first member
+has restarted.`,
 		Example: "  etcd-appliance secure prod --authority-key alias/etcd-prod\n  etcd-appliance secure prod --close-http",
 	}, command.Spec{Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
 		return f.Secure(ctx, c, closeHTTP)

@@ -33,10 +33,13 @@ func newSettingsCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "settings",
 		Short: "show a cluster's settings",
-		Long: `Show the parameters of a cluster's stack that differ from their defaults, its
-outputs, and the variables of its daemons. To change a parameter, run update with
---set NAME=VALUE.`,
-		Example: "  etcd-appliance settings prod --all",
+		Long: `Show how a cluster is configured: the stack parameters that differ from their
+defaults, the stack's outputs such as the endpoint, and the daemons' environment
+variables.
+
+To change a parameter, run update with --set NAME=VALUE.`,
+		Example: `  etcd-appliance settings prod
+  etcd-appliance settings prod --all`,
 	}, command.Spec{Needs: command.Stack, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		s, err := readSettings(ctx, c)
 		if err != nil {

@@ -29,10 +29,13 @@ func newSlowCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "slow",
 		Short: "diagnose high latency",
-		Long: `Sample the metrics of all members and list the causes of latency, most likely
-first: disks, the network, large requests, defragmentation and, on an instance,
-its CPU. The command is read-only. Run it while the cluster is slow.`,
-		Example: "  etcd-appliance slow prod --for 1m",
+		Long: `Find out why a cluster is slow. The command measures all members for 10 seconds,
+and lists the likely causes with what to do about each. It looks at disks, the
+network, large requests, defragmentation and, on an instance, the CPU.
+
+Run it while the cluster is slow. It changes nothing.`,
+		Example: `  etcd-appliance slow prod
+  etcd-appliance slow prod --for 1m`,
 	}, command.Spec{Needs: command.Members, Credentials: command.Instance}, func(ctx context.Context, c *command.Call) error {
 		if measure < time.Second {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("--for %s is too short", measure), "measure for at least 1s"))

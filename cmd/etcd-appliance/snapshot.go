@@ -18,7 +18,15 @@ import (
 )
 
 func newSnapshotCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "snapshot", Short: "save a snapshot to this machine, or restore one"}
+	cmd := &cobra.Command{
+		Use:   "snapshot",
+		Short: "save a snapshot to this machine, or restore one",
+		Long: `A snapshot is one file with all keys, users and roles of a cluster. The cluster
+already backs itself up to S3, so you need a file only to keep a copy elsewhere,
+or to move data between clusters.`,
+		Example: `  etcd-appliance snapshot save prod prod.db
+  etcd-appliance snapshot restore prod prod.db`,
+	}
 	cmd.AddCommand(newSnapshotSaveCommand(), newSnapshotRestoreCommand())
 	return cmd
 }
@@ -30,14 +38,17 @@ func newSnapshotSaveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save [CLUSTER] FILE",
 		Short: "write the cluster's data to a file",
-		Long: `Build a snapshot file from the archive. It has all writes up to now, or up to --at
-or --revision. This also works for a deleted cluster. etcdutl of the cluster's
-version or later can read the file. It gets its name when it is complete, and
-replaces no other file. Use - for standard output.
+		Long: `Write the cluster's data to a snapshot file on this machine. The command builds
+the file from the archive, so it also works for a deleted cluster. The file has
+all writes up to now, or up to --at or --revision.
 
-Without a quorum, --from-disk saves a surviving member's database and log, which
-can have writes that the archive lacks. It chooses the instance with the newest
-data, unless you name one with --instance.`,
+The file appears only when it is complete, and never replaces an existing one.
+Use - for standard output. You can restore it with snapshot restore, or with
+etcdutl of the cluster's version or later.
+
+If the cluster has lost its quorum, a surviving member can have writes that the
+archive lacks. --from-disk saves that member's data instead. It uses the
+instance with the newest data, or the one that you name with --instance.`,
 		Example: `  etcd-appliance snapshot save prod prod.db
   etcd-appliance snapshot save prod --at 90m before.db
   etcd-appliance snapshot save prod - | gzip > prod.db.gz
@@ -64,7 +75,7 @@ data, unless you name one with --instance.`,
 		}
 		if settings, err := c.Config(); err == nil && settings.Archive == "" {
 			return cli.WithHint(errors.New("no cluster with an archive is specified"),
-				"add --stack; without an archive, run etcdctl snapshot save on a machine with a route to the members, or add --from-disk on a member without a quorum")
+				"name the cluster with --stack. If it has no archive, run etcdctl snapshot save on a machine that can reach the members; if it has no quorum, add --from-disk")
 		}
 		out, err := snapshot.Create(ctx, c, c.Args[0])
 		if err != nil {
@@ -85,7 +96,7 @@ data, unless you name one with --instance.`,
 		return nil
 	})
 	cluster.AddMoment(cmd.Flags(), &at, &target)
-	cmd.Flags().BoolVar(&fromDisk, snapshot.FromDiskFlag, false, "save the data of a member without a quorum, instead of the archive's")
+	cmd.Flags().BoolVar(&fromDisk, snapshot.FromDiskFlag, false, "read a surviving member's disk instead of the archive, after the quorum is lost")
 	cmd.Flags().String(snapshot.UploadFlag, "", "upload the snapshot for another machine")
 	_ = cmd.Flags().MarkHidden(snapshot.UploadFlag) // the flag exists
 	cli.Selects.Set(cmd.Flags(), snapshot.UploadFlag)
@@ -101,14 +112,19 @@ func newSnapshotRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore [CLUSTER] FILE",
 		Short: "replace the cluster's data with a snapshot file",
-		Long: `Replace all keys, users and roles with those of a snapshot, which can be packed with
-gzip, bzip2, xz, zstd, tar or zip. A file on this machine is first uploaded to
-the archive's bucket, also in a dry run, and expires there after a week. Use -
-for standard input.
+		Long: `Replace all keys, users and roles of the cluster with those of a snapshot file.
+The file can come from snapshot save, etcdctl or a Kubernetes tool, and can be
+packed with gzip, bzip2, xz, zstd, tar or zip. Use - for standard input.
 
-The command shows the plan and the data loss, and prompts for confirmation. One
-instance then starts alone, and the others join after you approve the data. The
-old data remains on the instances and in the archive.`,
+The command first uploads the file to the archive's bucket, also in a dry run.
+The upload expires after a week. It then checks the data, shows what would be
+lost, and prompts for confirmation.
+
+Once you confirm, the members stop, and one instance starts with the restored
+data. You can inspect it before you approve it and the other instances join. The
+old data stays on the instances and in the archive.
+
+If you interrupt the command, run it again to resume.`,
 		Example: "  etcd-appliance snapshot restore prod prod.db\n  gpg --decrypt prod.db.gpg | etcd-appliance snapshot restore prod -",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -122,7 +138,7 @@ old data remains on the instances and in the archive.`,
 		r.Version, r.Terminal = c.Version(), c.Terminal
 		return c.End(r.RestoreHere(ctx, c.Target, request, c.Args))
 	})
-	cmd.Flags().BoolVar(&request.Again, "again", false, "restore although the same file has produced the current cluster")
+	cmd.Flags().BoolVar(&request.Again, "again", false, "restore even if the cluster was already restored from the same file")
 	r.AddFlags(cmd.Flags())
 	config.AddSettings(cmd.Flags(), config.Usage{"config", "the daemon's configuration file"})
 	return cmd

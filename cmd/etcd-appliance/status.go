@@ -27,14 +27,17 @@ func newStatusCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "status",
 		Short: "show the state of a cluster, and what to do about a problem",
-		Long: `Show the members, the group, the upgrade lock, DNS and a daemon's recent decisions,
-as last sent to CloudWatch. This requires no network access to the instances.
+		Long: `Show whether a cluster is healthy, the state of each member, and what to do
+about any problem.
 
-On an instance, or with --instance, ask its daemon. The command then also queries
-the other daemons if they are reachable, and any member whose health is unknown.
+On your own machine, the command reads the status that the daemons last sent to
+CloudWatch, so it needs no network access to the instances. With --instance, or
+on an instance, it queries the daemons directly.
 
-The exit code is 1 if the cluster has a problem or the daemon does not respond.`,
-		Example: "  etcd-appliance status prod --watch",
+The exit code is 0 if the cluster is healthy. It is 1 if there is a problem, if
+a change such as an update is in progress, or if the status cannot be read.`,
+		Example: `  etcd-appliance status prod
+  etcd-appliance status prod --watch`,
 	}, command.Spec{
 		Needs: command.LogGroup, Credentials: command.Instance, Lists: true,
 		When: func(_ *command.Call, spec *command.Spec) {

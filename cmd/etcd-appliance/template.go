@@ -22,6 +22,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 // newTemplateCommand prints templates that install the daemon.
@@ -30,8 +31,12 @@ func newTemplateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "template",
 		Short: "print templates: CloudFormation, Terraform, IAM, systemd and more",
-		Long: `Print a deployment template, filled in from the flags. See docs/README.md for
-how to use each template.`,
+		Long: `Print a template, policy or configuration file. Nothing is deployed or changed.
+create needs none of them: use them to install the cluster with your own tools,
+to grant permissions, or to set up monitoring.
+
+The manual explains each template:
+` + docs.Pages + `README.md`,
 		Example: "  etcd-appliance template cloudformation -o etcd-cluster.yaml\n" +
 			"  etcd-appliance template iam-policy --cluster-name prod --hosted-zone etcd-prod.internal",
 		Args: cobra.NoArgs,
@@ -42,31 +47,32 @@ how to use each template.`,
 			return nil
 		},
 	}
-	cmd.PersistentFlags().StringVarP(&output, "output", "o", "", "write to this file instead of standard output; for terraform also a directory, such as etcd/")
+	cmd.PersistentFlags().StringVarP(&output, "output", "o", "", "write to this `file` instead of standard output; for terraform also a directory, such as etcd/")
 	var v, operator templates.Values // the flags of the second have other defaults
 	for _, c := range []struct {
 		name, short string
 		flags       func(*pflag.FlagSet, *templates.Values)
 		text        func() (string, error)
 	}{
-		{"cloudformation", "stack with launch template, group, lifecycle hooks, security group, role and zone", releaseFlags, func() (string, error) {
+		{"cloudformation", "CloudFormation template of a cluster, as create deploys it", releaseFlags, func() (string, error) {
 			return templates.CloudFormationOf(templates.Release{URL: v.Source, SHA256: v.SHA256}), nil
 		}},
-		{"terraform", "equivalent Terraform and OpenTofu module; -o etcd/ writes it to a directory", nil, func() (string, error) { return templates.TerraformModule(), nil }},
-		{"senza", "equivalent Senza definition, for Taupage", nil, func() (string, error) { return templates.Senza(), nil }},
-		{"packer", "machine image that contains the release, so that instances start faster", nil, func() (string, error) { return templates.Packer(), nil }},
+		{"terraform", "Terraform and OpenTofu module of a cluster", nil, func() (string, error) { return templates.TerraformModule(), nil }},
+		{"senza", "Senza definition of a cluster, for Taupage", nil, func() (string, error) { return templates.Senza(), nil }},
+		{"packer", "Packer template of a machine image with the release installed", nil, func() (string, error) { return templates.Packer(), nil }},
 		{"image-builder", "EC2 Image Builder stack for the same image", nil, func() (string, error) { return templates.ImageBuilder(), nil }},
 		{"drill-host", "stack with an instance on which to run etcd-appliance drill", nil, func() (string, error) { return templates.DrillHost(), nil }},
 		{"iam-policy", "IAM policy for the instance role", policyFlags, func() (string, error) { return templates.IAMPolicy(v), nil }},
-		{"operator-policy", "IAM policy for those who create and operate a cluster", operatorFlags(&operator), func() (string, error) { return templates.OperatorPolicy(operator), nil }},
-		{"key-policy", "policy of the KMS key that signs the cluster's certificates", keyPolicyFlags, func() (string, error) { return templates.KeyPolicy(v), nil }},
+		{"operator-policy", "IAM policy for the people who create and operate a cluster", operatorFlags(&operator), func() (string, error) { return templates.OperatorPolicy(operator), nil }},
+		{"key-policy", "KMS key policy for the cluster's CA key", keyPolicyFlags, func() (string, error) { return templates.KeyPolicy(v), nil }},
 		{"systemd", "hardened systemd unit", unitFlags, func() (string, error) { return templates.Unit(v), nil }},
 		{"cloud-init", "user data that installs the daemon and starts it", cloudInitFlags, func() (string, error) { return cloudInit(v) }},
-		{"alerts", "Prometheus alerting rules; see docs/reports.md for runbooks", nil, func() (string, error) { return string(monitoring.Alerts), nil }},
+		{"alerts", "Prometheus alerting rules", nil, func() (string, error) { return string(monitoring.Alerts), nil }},
 		{"grafana", "Grafana dashboard", nil, func() (string, error) { return string(monitoring.Dashboard), nil }},
 	} {
 		sub := &cobra.Command{
-			Use: c.name, Short: c.short, Args: cobra.NoArgs,
+			Use: c.name, Short: c.short, Long: templateHelp[c.name].long, Example: "  etcd-appliance template " + c.name + " " + templateHelp[c.name].flags,
+			Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				text, err := c.text()
 				if err != nil {
@@ -117,36 +123,36 @@ func templateFlag[T ~string](fs *pflag.FlagSet, field *T, name, byDefault, usage
 }
 
 func clusterFlags(fs *pflag.FlagSet, v *templates.Values) {
-	templateFlag(fs, &v.ClusterName, "cluster-name", "releaseetcd", "cluster name, the first label of its DNS names", config.ParseClusterName)
-	templateFlag(fs, &v.HostedZone, "hosted-zone", "elephant.example.org", "name of the private hosted zone, or empty for no DNS", config.Optional(parseZoneName))
-	templateFlag(fs, &v.HostedZoneID, "hosted-zone-id", "", "hosted zone ID; narrows the permissions and saves a lookup", config.Optional(parseZoneID))
-	templateFlag(fs, &v.Bucket, "bucket", "", "S3 bucket for the claim (default: the hosted zone)", config.Optional(config.ParseBucket))
-	templateFlag(fs, &v.ArchiveURL, "archive", "", "S3 location of the archive, such as s3://my-backups/releaseetcd (default: no archive)", config.Optional(config.ParseArchive))
-	templateFlag(fs, &v.LogGroup, "log-group", "", "CloudWatch log group, such as /etcd-appliance/releaseetcd (default: none)", config.Optional(config.ParseLogGroup))
-	templateFlag(fs, &v.Join, "join", "", "members of an existing cluster to join", config.Optional(func(text string) (string, error) {
+	templateFlag(fs, &v.ClusterName, "cluster-name", "releaseetcd", "`name` of the cluster, the first label of its DNS names", config.ParseClusterName)
+	templateFlag(fs, &v.HostedZone, "hosted-zone", "elephant.example.org", "`name` of the private hosted zone, or empty for no DNS", config.Optional(parseZoneName))
+	templateFlag(fs, &v.HostedZoneID, "hosted-zone-id", "", "hosted zone `ID`; narrows the permissions and saves a lookup", config.Optional(parseZoneID))
+	templateFlag(fs, &v.Bucket, "bucket", "", "S3 `bucket` for the claim (default: the hosted zone)", config.Optional(config.ParseBucket))
+	templateFlag(fs, &v.ArchiveURL, "archive", "", "`URL` of the archive, such as s3://my-backups/prod (default: no archive)", config.Optional(config.ParseArchive))
+	templateFlag(fs, &v.LogGroup, "log-group", "", "`name` of the CloudWatch log group, such as /etcd-appliance/prod (default: none)", config.Optional(config.ParseLogGroup))
+	templateFlag(fs, &v.Join, "join", "", "`hosts` of an existing cluster to join", config.Optional(func(text string) (string, error) {
 		hosts, err := config.ParseJoin(text)
 		return strings.Join(hosts, ","), err
 	}))
-	templateFlag(fs, &v.RestoreFrom, "restore-from", "", "archive to initialize a new cluster from, or none", config.Optional(config.ParseRestoreFrom))
+	templateFlag(fs, &v.RestoreFrom, "restore-from", "", "`URL` of an archive to restore into a new cluster, or none", config.Optional(config.ParseRestoreFrom))
 }
 
 func policyFlags(fs *pflag.FlagSet, v *templates.Values) {
 	clusterFlags(fs, v)
-	config.AddSetting(fs, "group", &v.Group, "*", parseGroup).Usage = "auto-scaling group name" // only policies have it, where any text stays text
+	config.AddSetting(fs, "group", &v.Group, "*", parseGroup).Usage = "`name` of the Auto Scaling group" // only policies have it, where any text stays text
 	arnFlags(fs, v)
 	replaceFlag(fs, v)
-	templateFlag(fs, &v.PeerSecurityGroup, "peer-security-group", "", "ID of the security group that allows members of other regions, or * for any (default: no permission)", config.Optional(parseARNPart))
+	templateFlag(fs, &v.PeerSecurityGroup, "peer-security-group", "", "`ID` of the security group that allows members of other regions, or * for any (default: no permission)", config.Optional(parseARNPart))
 }
 
 func operatorFlags(v *templates.Values) func(*pflag.FlagSet, *templates.Values) {
 	return func(fs *pflag.FlagSet, _ *templates.Values) {
-		templateFlag(fs, &v.ClusterName, "cluster-name", "prod", "name of the cluster and its stack", config.ParseClusterName)
-		templateFlag(fs, &v.HostedZone, "hosted-zone", "", "name of the private hosted zone (default: as in create)", config.Optional(parseZoneName))
-		templateFlag(fs, &v.ArchiveURL, "archive", "", "S3 location of the archive (default: the stack's own bucket)", config.Optional(config.ParseArchive))
-		config.AddSetting(fs, "group", &v.Group, "", config.Optional(parseGroup)).Usage = "auto-scaling group name (default: the stack's)"
-		templateFlag(fs, &v.AlarmTopic, "alarm-topic", "", "ARN of your SNS topic for the alarms (default: the stack's own topic)",
+		templateFlag(fs, &v.ClusterName, "cluster-name", "prod", "`name` of the cluster and its stack", config.ParseClusterName)
+		templateFlag(fs, &v.HostedZone, "hosted-zone", "", "`name` of the private hosted zone (default: as in create)", config.Optional(parseZoneName))
+		templateFlag(fs, &v.ArchiveURL, "archive", "", "`URL` of the archive in S3 (default: the stack's own bucket)", config.Optional(config.ParseArchive))
+		config.AddSetting(fs, "group", &v.Group, "", config.Optional(parseGroup)).Usage = "`name` of the Auto Scaling group (default: the stack's)"
+		templateFlag(fs, &v.AlarmTopic, "alarm-topic", "", "`ARN` of your SNS topic for the alarms (default: the stack's own topic)",
 			arnOf("an SNS topic", `sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+`, "sns:eu-central-1:123456789012:alarms"))
-		templateFlag(fs, &v.PermissionsBoundary, "permissions-boundary", "", "ARN of the permissions boundary that the instance role must have (default: it needs none)",
+		templateFlag(fs, &v.PermissionsBoundary, "permissions-boundary", "", "`ARN` of the permissions boundary that the instance role must have (default: it needs none)",
 			arnOf("an IAM policy", `iam::([0-9]{12}|aws):policy/[A-Za-z0-9+=,.@_/-]+`, "iam::123456789012:policy/boundary"))
 		arnFlags(fs, v)
 	}
@@ -163,16 +169,16 @@ func arnOf(what, pattern, example string) func(string) (string, error) {
 }
 
 func arnFlags(fs *pflag.FlagSet, v *templates.Values) {
-	templateFlag(fs, &v.Partition, "partition", "aws", "aws, aws-cn or aws-us-gov", config.OneOf("aws", "aws-cn", "aws-us-gov"))
-	templateFlag(fs, &v.Region, "region", "*", "AWS region", parseARNPart)
-	templateFlag(fs, &v.Account, "account", "*", "AWS account ID", parseARNPart)
+	templateFlag(fs, &v.Partition, "partition", "aws", "AWS `partition`: aws, aws-cn or aws-us-gov", config.OneOf("aws", "aws-cn", "aws-us-gov"))
+	templateFlag(fs, &v.Region, "region", "*", "AWS `region`", parseARNPart)
+	templateFlag(fs, &v.Account, "account", "*", "AWS account `ID`", parseARNPart)
 }
 
 // rolePattern matches the ARN of a role, also in a path.
 var rolePattern = regexp.MustCompile(`^arn:(aws[a-z-]*):iam::([0-9]{12}):role/[A-Za-z0-9+=,.@_/-]+$`)
 
 func keyPolicyFlags(fs *pflag.FlagSet, v *templates.Values) {
-	templateFlag(fs, &v.Role, "role", "", "ARN of the instance role", config.Optional(func(text string) (string, error) {
+	templateFlag(fs, &v.Role, "role", "", "`ARN` of the instance role", config.Optional(func(text string) (string, error) {
 		parts := rolePattern.FindStringSubmatch(text)
 		if parts == nil {
 			return parseRole(text)
@@ -180,7 +186,7 @@ func keyPolicyFlags(fs *pflag.FlagSet, v *templates.Values) {
 		v.Partition, v.Account = parts[1], parts[2]
 		return text, nil
 	}))
-	templateFlag(fs, &v.Operator, "operator-role", "", "ARN of a role that may issue certificates for any etcd user (default: only the instance role)", config.Optional(parseRole))
+	templateFlag(fs, &v.Operator, "operator-role", "", "`ARN` of a role that may issue certificates for any etcd user (default: only the instance role)", config.Optional(parseRole))
 }
 
 func parseRole(text string) (string, error) {
@@ -191,28 +197,28 @@ func parseRole(text string) (string, error) {
 }
 
 func releaseFlags(fs *pflag.FlagSet, v *templates.Values) {
-	templateFlag(fs, &v.Source, "release", "", "https:// or s3:// URL of a release archive, used as the default Source parameter (default: none)", config.Optional(parseSource))
-	templateFlag(fs, &v.SHA256, "sha256", "", "checksum of the archive, used as the default SourceSha256 parameter (default: none)", config.Optional(parseSHA256))
+	templateFlag(fs, &v.Source, "release", "", "https:// or s3:// `URL` of a release package, used as the default Source parameter (default: none)", config.Optional(parseSource))
+	templateFlag(fs, &v.SHA256, "sha256", "", "SHA-256 `checksum` of the package, used as the default SourceSha256 parameter (default: none)", config.Optional(parseSHA256))
 }
 
 func unitFlags(fs *pflag.FlagSet, v *templates.Values) {
-	templateFlag(fs, &v.Source, "image", "", "run this container image (default: the installed binary)", config.Optional(parseSource))
+	templateFlag(fs, &v.Source, "image", "", "run this container `image` (default: the installed binary)", config.Optional(parseSource))
 }
 
 func cloudInitFlags(fs *pflag.FlagSet, v *templates.Values) {
 	clusterFlags(fs, v)
-	templateFlag(fs, &v.AuthorityKey, "authority-key", "", "KMS key that signs the certificates of a new cluster (default: no TLS)", config.Optional(config.ParseKey))
-	templateFlag(fs, &v.CertificatePort, "certificate-port", "", "port for issuing certificates to IAM roles, such as 2382 (default: none)", config.Optional(parsePortOf))
-	templateFlag(fs, &v.EtcdVersion, "etcd-version", "3.7", "etcd version to run", parseVersionOf)
-	templateFlag(fs, &v.EtcdVersionPrev, "etcd-version-prev", "", "accepted for compatibility with the predecessor", config.Optional(parseVersionOf))
-	templateFlag(fs, &v.Source, "source", "", "https:// or s3:// URL of a release archive, or a container image", config.Optional(parseSource))
-	templateFlag(fs, &v.SHA256, "sha256", "", "checksum of the archive; required for an archive", config.Optional(parseSHA256))
-	templateFlag(fs, &v.DataDevice, "data-device", "", "block device for the data, such as /dev/sdf (default: the root volume)", config.Optional(parseDevice))
+	templateFlag(fs, &v.AuthorityKey, "authority-key", "", "KMS `key` that signs the certificates of a new cluster (default: no TLS)", config.Optional(config.ParseKey))
+	templateFlag(fs, &v.CertificatePort, "certificate-port", "", "`port` for issuing certificates to IAM roles, such as 2382 (default: none)", config.Optional(parsePortOf))
+	templateFlag(fs, &v.EtcdVersion, "etcd-version", "3.7", "etcd `version` to run", parseVersionOf)
+	templateFlag(fs, &v.EtcdVersionPrev, "etcd-version-prev", "", "earlier etcd `version`; accepted for compatibility with stups-etcd-cluster", config.Optional(parseVersionOf))
+	templateFlag(fs, &v.Source, "source", "", "https:// or s3:// `URL` of a release package, or a container image", config.Optional(parseSource))
+	templateFlag(fs, &v.SHA256, "sha256", "", "SHA-256 `checksum` of the package; not needed for an image", config.Optional(parseSHA256))
+	templateFlag(fs, &v.DataDevice, "data-device", "", "block `device` for the data, such as /dev/sdf (default: the root volume)", config.Optional(parseDevice))
 	replaceFlag(fs, v)
 }
 
 func replaceFlag(fs *pflag.FlagSet, v *templates.Values) {
-	templateFlag(fs, &v.ReplaceUnhealthyAfter, "replace-unhealthy-after", "", "time before an unhealthy member's instance is replaced (default: never)", func(text string) (string, error) {
+	templateFlag(fs, &v.ReplaceUnhealthyAfter, "replace-unhealthy-after", "", "`duration` after which an unhealthy member's instance is replaced (default: never)", func(text string) (string, error) {
 		if wait, err := config.ParseWait(cmp.Or(text, "0s")); err != nil || wait == 0 {
 			return "", err
 		}
@@ -223,7 +229,7 @@ func replaceFlag(fs *pflag.FlagSet, v *templates.Values) {
 // cloudInit rejects an archive without a checksum, because root unpacks it over /.
 func cloudInit(v templates.Values) (string, error) {
 	if v.Archive() && v.SHA256 == "" {
-		return "", cli.UsageError(cli.WithHint(errors.New("an archive needs --sha256"), "copy it from the SHA256SUMS file of the release, or run sha256sum"))
+		return "", cli.UsageError(cli.WithHint(errors.New("a release package needs --sha256"), "copy it from the SHA256SUMS file of the release, or run sha256sum"))
 	}
 	return templates.CloudInit(v), nil
 }
@@ -240,7 +246,7 @@ var (
 func parseZoneName(text string) (string, error) {
 	name := strings.ToLower(strings.TrimSuffix(text, "."))
 	if _, err := config.ParseZone(text); err != nil || zoneIDPattern.MatchString(text) || strings.HasPrefix(text, "/") {
-		return "", config.Refuse("is not the name of a hosted zone", "use a value such as elephant.example.org, and its ID with --hosted-zone-id")
+		return "", config.Refuse("is not the name of a hosted zone", "use a value such as etcd-prod.internal, and its ID with --hosted-zone-id")
 	}
 	return name, nil
 }

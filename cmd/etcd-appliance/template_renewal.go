@@ -18,7 +18,13 @@ import (
 func newRenewalTemplate(output *string) *cobra.Command {
 	var r access.Renewal
 	cmd := &cobra.Command{
-		Use: "renewal", Short: "systemd service and timer that renew a client certificate; -o DIR writes both files", Args: cobra.NoArgs,
+		Use:   "renewal",
+		Short: "systemd service and timer that renew a client certificate",
+		Long: `Print the systemd service and timer that cert --install sets up, without
+starting them, for example to put them into a machine image. With --output, the
+command writes both files to that directory.`,
+		Example: `  etcd-appliance template renewal --user app --from prod.etcd-prod.internal --authority-key alias/etcd-prod --dir /etc/app`,
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if r.From == "" && (r.AuthorityKey == "" || r.ClusterName == "") || r.AuthorityKey+r.CA == "" {
 				return cli.UsageError(cli.WithHint(errors.New("the cluster is not named"),
@@ -45,15 +51,15 @@ func newRenewalTemplate(output *string) *cobra.Command {
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	asTyped := func(text string) (string, error) { return text, nil } // the renewal checks them together
-	templateFlag(fs, &r.User, "user", "", "etcd user", asTyped)
-	fs.Bool("no-user", false, "omit the user")
-	templateFlag(fs, &r.Dir, "dir", "", "directory of the certificate", asTyped)
-	templateFlag(fs, &r.From, "from", "", "request the certificate from this cluster using the machine's IAM role", asTyped)
-	templateFlag(fs, &r.AuthorityKey, "authority-key", "", "KMS key that signs the cluster's certificates", config.Optional(config.ParseKey))
-	templateFlag(fs, &r.ClusterName, "cluster-name", "", "cluster name", config.Optional(config.ParseClusterName))
-	templateFlag(fs, &r.CA, "trusted-ca-file", "", "with --from: CA certificate of the cluster, instead of --authority-key", asTyped)
-	templateFlag(fs, &r.Restart, "restart", "", "systemd unit to restart after each renewal", asTyped)
-	templateFlag(fs, &r.Endpoints, "endpoints", "", "without --from: members that record each certificate, so that the cluster can warn of its expiry", asTyped)
+	templateFlag(fs, &r.User, "user", "", "`name` of the etcd user", asTyped)
+	fs.Bool("no-user", false, "omit the user name from the certificate")
+	templateFlag(fs, &r.Dir, "dir", "", "`directory` for the certificate files", asTyped)
+	templateFlag(fs, &r.From, "from", "", "request the certificate from the cluster at this `host`, using the machine's IAM role", asTyped)
+	templateFlag(fs, &r.AuthorityKey, "authority-key", "", "KMS `key` that signs the cluster's certificates", config.Optional(config.ParseKey))
+	templateFlag(fs, &r.ClusterName, "cluster-name", "", "`name` of the cluster", config.Optional(config.ParseClusterName))
+	templateFlag(fs, &r.CA, "trusted-ca-file", "", "with --from: `file` with the CA certificate of the cluster, instead of --authority-key", asTyped)
+	templateFlag(fs, &r.Restart, "restart", "", "systemd `unit` to restart after each renewal", asTyped)
+	templateFlag(fs, &r.Endpoints, "endpoints", "", "without --from: `URLs` of members to tell about each certificate, so that the cluster can warn before it expires", asTyped)
 	_ = cmd.MarkFlagRequired("dir") // the flag exists
 	cmd.MarkFlagsOneRequired("user", "no-user")
 	cmd.MarkFlagsMutuallyExclusive("user", "no-user")

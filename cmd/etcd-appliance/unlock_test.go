@@ -48,12 +48,12 @@ func TestUnlock_DeletesConfirmedRecords(t *testing.T) {
 		says    []string
 		deletes []int64 // revisions
 	}{
-		"no record":           {nil, false, "", []string{"The upgrade lock is free"}, nil},
-		"lock, confirmed":     {[]effects.EtcdKey{lock}, false, "y\n", []string{"i-1 holds the upgrade lock (etcd 3.6 to 3.7, member abc)", "Deleted."}, []int64{7}},
+		"no record":           {nil, false, "", []string{"No member holds the upgrade lock"}, nil},
+		"lock, confirmed":     {[]effects.EtcdKey{lock}, false, "y\n", []string{"i-1 holds the upgrade lock (etcd 3.6 to 3.7, member abc)", "lock is released."}, []int64{7}},
 		"lock, rejected":      {[]effects.EtcdKey{lock}, false, "n\n", []string{"Kept."}, nil},
 		"lock, no answer":     {[]effects.EtcdKey{lock}, false, "", []string{"Kept."}, nil},
-		"only halt confirmed": {[]effects.EtcdKey{lock, halt}, false, "\ny\n", []string{"Kept.", "failed on i-2", "panic", "Deleted."}, []int64{5}},
-		"both with --yes":     {[]effects.EtcdKey{lock, halt}, true, "", []string{"Deleted."}, []int64{7, 5}},
+		"only halt confirmed": {[]effects.EtcdKey{lock, halt}, false, "\ny\n", []string{"Kept.", "failed on i-2", "panic", "halt is cleared"}, []int64{5}},
+		"both with --yes":     {[]effects.EtcdKey{lock, halt}, true, "", []string{"lock is released.", "halt is cleared"}, []int64{7, 5}},
 		"unreadable record":   {[]effects.EtcdKey{odd}, true, "", []string{"unreadable", `"hello"`}, []int64{9}},
 	} {
 		r := &records{keys: c.keys}

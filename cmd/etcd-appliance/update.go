@@ -14,12 +14,21 @@ func newUpdateCommand() *cobra.Command {
 	cmd := command.New(&cobra.Command{
 		Use:   "update",
 		Short: "change a cluster's size, settings, etcd version, OS or release",
-		Long: `Check an update against the release and the cluster, and show what it changes.
-After confirmation, apply it and wait until the cluster is healthy. If a new
-instance fails, the update is rolled back, and that instance is terminated first.
+		Long: `Change a cluster that create has made. Everything that you do not name stays as
+it is, including the machine image and the release.
 
-What you do not name stays as it is, including the machine image and the release.
-The command refuses to replace a resource on which the data depends.`,
+The command checks the change, shows whether it replaces the instances, and
+prompts for confirmation. It then updates the stack, and waits until the cluster
+is healthy. Instances are replaced one at a time, and each new member joins
+before an old one leaves.
+
+If a new instance fails, the command rolls the update back and exits with 1. It
+refuses a change that would replace a resource on which the data depends, such
+as the bucket or the CA key.
+
+If you interrupt the command, AWS continues. Run it again to resume, or with
+--cancel to roll back. To upgrade etcd without replacing the instances, use
+roll.`,
 		Example: "  etcd-appliance update prod --instances 5\n" +
 			"  etcd-appliance update prod --etcd-arg=--quota-backend-bytes=8G --volume-size 40\n" +
 			"  etcd-appliance update prod --image latest --release self\n" +

@@ -201,7 +201,7 @@ func (v *verifier) Write(p []byte) (int, error) {
 
 func (v *verifier) err() error {
 	if !bytes.Equal(v.sum.Sum(nil), v.tail) {
-		return fmt.Errorf("%w: the SHA-256 of the snapshot differs from the one that etcd has added", ErrDamaged)
+		return fmt.Errorf("%w: the snapshot does not match its SHA-256 checksum", ErrDamaged)
 	}
 	return nil
 }
@@ -309,7 +309,7 @@ func (a *applier) begin() (err error) {
 		return err
 	}
 	if a.keys = a.tx.Bucket(keyBucket); a.keys == nil {
-		return errors.New("it is not a database of etcd")
+		return errors.New("it is not an etcd database")
 	}
 	a.keys.FillPercent = fillPercent
 	a.leases, err = a.tx.CreateBucketIfNotExists(leaseBucket)

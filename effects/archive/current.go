@@ -41,7 +41,7 @@ func NewestMark(ctx context.Context, store Store, now time.Time) (Current, error
 		after := currentAfter(now.Add(-age))
 		objects, err := store.List(ctx, currentDir, after, before)
 		if err != nil {
-			return Current{}, fmt.Errorf("list the marks of the archive: %w", err)
+			return Current{}, fmt.Errorf("list the archive's heartbeats: %w", err)
 		}
 		for _, o := range slices.Backward(objects) {
 			if c, ok := parseCurrent(o.Name); ok {
@@ -71,7 +71,7 @@ func (w *Writer) marks(ctx context.Context) {
 			continue
 		}
 		if pause.pause == 0 && ctx.Err() == nil { // not in the facts: the archive lacks no data
-			w.Log.Warn().Err(err).Msg("archive: request for a mark failed, retrying")
+			w.Log.Warn().Err(err).Msg("archive: request for a heartbeat failed, retrying")
 		}
 		w.Clock.Sleep(ctx, pause.next(w.MarkEvery/2))
 	}

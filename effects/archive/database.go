@@ -81,7 +81,7 @@ func Inspect(path string, limit int) (Database, error) {
 	var d Database
 	err := viewFile(path, func(tx *bolt.Tx) error {
 		if tx.Bucket(keyBucket) == nil {
-			return fmt.Errorf("%s is not a database of etcd", path)
+			return fmt.Errorf("%s is not an etcd database", path)
 		}
 		d = describe(tx, limit)
 		return nil

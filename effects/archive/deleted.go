@@ -63,7 +63,7 @@ func (n *newest) deleted(ctx context.Context, store Store, folder string, revisi
 		h, _, err := eventsBefore(ctx, store, folder, n.all, one+1)
 		switch {
 		case errors.Is(err, ErrNotFound), err == nil && (h == nil || h.Last < one):
-			return fmt.Sprintf("the events of revision %d", one), nil
+			return fmt.Sprintf("the changes of revision %d", one), nil
 		case err != nil && !errors.Is(err, ErrDamaged):
 			return "", err
 		}

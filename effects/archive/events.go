@@ -21,7 +21,7 @@ var (
 	errOvertaken   = errors.New("another writer has archived these revisions")
 	errRevisionGap = errors.New("the watch has lost revisions")
 	errStalled     = errors.New("the watch receives nothing although the cluster changes")
-	errSpool       = errors.New("too many events wait for the store")
+	errSpool       = errors.New("too many changes are waiting for S3")
 )
 
 // head is the end of what is archived.
@@ -404,14 +404,14 @@ func (w *Writer) keep(records []byte, mark Mark) error {
 	if w.pending == nil {
 		b, err := newBody(w.Temp)
 		if err != nil {
-			return fmt.Errorf("spool events: %w", err)
+			return fmt.Errorf("buffer the changes on disk: %w", err)
 		}
 		w.pending, w.flushAt = &pending{body: b, first: mark.Revision, leases: map[string]int64{}}, w.Clock.Now().Add(w.Interval)
 	}
 	p := w.pending
 	if _, err := p.Write(records); err != nil {
 		w.drop() // it may end anywhere
-		return fmt.Errorf("spool events: %w", err)
+		return fmt.Errorf("buffer the changes on disk: %w", err)
 	}
 	p.last, p.tail = mark.Revision, records
 	if len(p.times) == 0 || p.times[len(p.times)-1].Second < mark.Second {
@@ -458,7 +458,7 @@ func (w *Writer) flush(ctx context.Context) error {
 	body, err := p.finish()
 	if err != nil {
 		w.drop()
-		return fmt.Errorf("spool events: %w", err)
+		return fmt.Errorf("buffer the changes on disk: %w", err)
 	}
 	h := &EventsHeader{
 		Format: Version, Cluster: clusterOf(w.folder), First: p.first, Last: p.last, Since: w.head.since,
@@ -477,7 +477,7 @@ func (w *Writer) flush(ctx context.Context) error {
 		return errOvertaken
 	case err != nil:
 		w.sent = append(w.sent, o.sum())
-		w.note(ofEvents, fmt.Errorf("write events to the store: %w", err))
+		w.note(ofEvents, fmt.Errorf("write changes to S3: %w", err))
 		if p.size > w.MaxSpool || max(len(p.leases), len(p.times)) > mostMarks {
 			return errSpool
 		}
@@ -593,7 +593,7 @@ func (w *Writer) keepRest() error {
 func (p *pending) revisions(each func(Revision) error) error {
 	sum, err := p.finish()
 	if err != nil {
-		return fmt.Errorf("spool events: %w", err)
+		return fmt.Errorf("buffer the changes on disk: %w", err)
 	}
 	r := request{content: &content{raw: io.NopCloser(io.NewSectionReader(p.file, 0, p.size)), sum: sha256.New(), want: &sum}}
 	defer r.content.Close()

@@ -23,7 +23,7 @@ import (
 var (
 	// errDiverged means that the cluster was restored, or forced to be new, or is a different one with
 	// the same ID.
-	errDiverged = errors.New("the cluster has another history than the archive")
+	errDiverged = errors.New("the cluster's history differs from the archive's")
 	// errUnproven means that the cluster has compacted all that could be compared.
 	errUnproven = errors.New("the cluster has nothing left to compare the archive with")
 )

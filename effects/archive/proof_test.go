@@ -120,7 +120,7 @@ func TestWriter_ClustersWithTheSameIDHaveTheirOwnFolders(t *testing.T) {
 				write(a, b)
 				first, _ := a.archived()
 				second, log := b.archived()
-				if second == first || !strings.Contains(log, "beginning a new folder") {
+				if second == first || !strings.Contains(log, "starting a separate backup") {
 					t.Errorf("both are archived to %s: %s", first, log)
 				}
 				for range 2 { // each continues its own

@@ -173,7 +173,7 @@ func (r *request) read(after, until int64, each func(Revision) error) (int64, er
 		e, err := readEvent(in, &buffer)
 		if errors.Is(err, io.EOF) {
 			if !r.header.Gap && current.Revision != r.header.Last {
-				return after, fmt.Errorf("%w: the events end at revision %d instead of %d", ErrDamaged, current.Revision, r.header.Last)
+				return after, fmt.Errorf("%w: the changes end at revision %d instead of %d", ErrDamaged, current.Revision, r.header.Last)
 			}
 			err = hand(true)
 			return after, err

@@ -39,7 +39,7 @@ func (w *Writer) flushAll(ctx context.Context) error {
 		return err
 	}
 	if w.pending != nil {
-		return errors.New("earlier events are not in the store yet")
+		return errors.New("earlier changes are not in S3 yet")
 	}
 	return nil
 }
@@ -68,11 +68,11 @@ func (w *Writer) skip(ctx context.Context, until, complete int64) error {
 	if err := w.Store.Create(ctx, eventsName(w.folder, first), o); errors.Is(err, ErrExists) {
 		return errOvertaken
 	} else if err != nil {
-		return fmt.Errorf("write to the store: %w", err)
+		return fmt.Errorf("write to S3: %w", err)
 	}
 	w.head = head{last: until, since: until + 1, sum: o.sum(), tail: tail, complete: complete}
 	if first > 1 {
-		w.Log.Warn().Int64("from", first).Int64("to", until).Msg("archive: the events of these revisions are missing, a full snapshot follows")
+		w.Log.Warn().Int64("from", first).Int64("to", until).Msg("archive: the changes of these revisions are missing, a full snapshot follows")
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.facts.Gaps++
@@ -128,7 +128,7 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 	}
 	if w.Exclusive { // before the first object of the next folder, after which no search comes here
 		if err := noteFolders(ctx, w.Store, f.others); err != nil {
-			return fmt.Errorf("write to the store: %w", err)
+			return fmt.Errorf("write to S3: %w", err)
 		}
 	}
 	switch {
@@ -137,7 +137,7 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 		f.own = &end{folder: ClusterID(cluster)}
 	default:
 		f.own = &end{folder: nextFolder(f.newest)}
-		w.Log.Error().Err(f.reason).Str("before", f.newest).Str("folder", f.own.folder).Msg("archive: beginning a new folder")
+		w.Log.Error().Err(f.reason).Str("before", f.newest).Str("folder", f.own.folder).Msg("archive: starting a separate backup, because the cluster does not continue the last one")
 	}
 	return w.enter(ctx, cluster, f.own)
 }
@@ -185,7 +185,7 @@ func (w *Writer) checkFolder(ctx context.Context) error {
 		return nil
 	}
 	w.listed.moves = min(w.listed.moves+1, 10)
-	return fmt.Errorf("%w: another writer has begun a later folder than %s", errDiverged, w.folder)
+	return fmt.Errorf("%w: another writer has started a later backup than %s", errDiverged, w.folder)
 }
 
 // enter continues the archive in a folder.

@@ -64,7 +64,7 @@ func firstReadable(ctx context.Context, store Store, folder string, last *Events
 			return nil, err
 		}
 		if len(objects) == 0 {
-			return nil, fmt.Errorf("%s: the events after revision %d have disappeared", folder, last.Since)
+			return nil, fmt.Errorf("%s: the changes after revision %d have disappeared", folder, last.Since)
 		}
 		name = objects[0].Name
 	}

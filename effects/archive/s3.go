@@ -71,7 +71,7 @@ const longestPrefix = 900
 // people tell apart must not be one folder. An error continues the sentence "LOCATION ...".
 func ParseURL(location string) (bucket, prefix string, err error) {
 	if len(location) < len(scheme) || !strings.EqualFold(location[:len(scheme)], scheme) {
-		return "", "", errors.New("is not like s3://bucket/prefix")
+		return "", "", errors.New("is not a URL such as s3://bucket/prefix")
 	}
 	bucket, prefix = SplitURL(location)
 	switch {

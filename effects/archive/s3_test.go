@@ -31,9 +31,9 @@ func TestParseURL_TakesPrefixLiterally(t *testing.T) {
 		}
 	}
 	for location, want := range map[string]string{
-		"backups/prod":                             "like s3://bucket/prefix",
-		"https://backups.s3.example.org/a":         "like s3://bucket/prefix",
-		"arn:aws:s3:::backups/prod":                "like s3://bucket/prefix",
+		"backups/prod":                             "such as s3://bucket/prefix",
+		"https://backups.s3.example.org/a":         "such as s3://bucket/prefix",
+		"arn:aws:s3:::backups/prod":                "such as s3://bucket/prefix",
 		"s3://":                                    "bucket",
 		"s3:///prod":                               "bucket",
 		"s3://back ups/prod":                       `the bucket "back ups"`,

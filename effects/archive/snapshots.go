@@ -95,7 +95,7 @@ func (w *Writer) due(state State) (why, dir string) {
 	case w.facts.Since == 0 || state.Cluster != w.cluster || !w.phase.permitsSnapshot():
 		return "", "" // it is not known yet where the events continue
 	case state.Final && state.Revision > kept.Revision && (kept.Name == "" || kept.Revision+1 < w.facts.Since):
-		return "the events cannot be restored without one", keptDir // the members with later ones may never finish
+		return "the changes cannot be restored without one", keptDir // the members with later ones may never finish
 	case state.Revision < w.facts.Revision:
 		return "", "" // others have written more after this server has stopped, or the cluster has lost revisions and continues in a new folder
 	case w.lost():
@@ -109,7 +109,7 @@ func (w *Writer) due(state State) (why, dir string) {
 	case state.supersedes(w.newest.auth) && !now.Before(w.rest):
 		return "users or roles have changed", keptDir
 	case state.Final && state.Revision > kept.Revision:
-		return "the cluster may rest for longer than events are kept", keptDir
+		return "the cluster may be idle for longer than changes are kept", keptDir
 	case state.Final:
 		return "", ""
 	case state.Revision > kept.Revision && keptAge >= max(keptSnapshotInterval, w.SnapshotInterval):
@@ -181,7 +181,7 @@ func (w *Writer) awaitSure(ctx context.Context, folder string) error {
 		sure, now := w.phase.permitsSnapshot(), w.facts.Folder
 		w.mu.Unlock()
 		if now != folder {
-			return fmt.Errorf("the archive continues in the folder %s", now)
+			return fmt.Errorf("the archive continues in the backup %s", now)
 		}
 		if sure {
 			return nil
@@ -215,15 +215,15 @@ func (w *Writer) take(ctx context.Context, state State, why, dir string) error {
 	at := w.Clock.Now().UTC().Add(time.Second - 1).Truncate(time.Second) // as in the name, and not before the newest record
 	b, err := newBody(w.Temp)
 	if err != nil {
-		return fmt.Errorf("spool the snapshot: %w", err)
+		return fmt.Errorf("buffer the snapshot on disk: %w", err)
 	}
 	defer b.Close()
 	if err := moveFile(b, db.File, db.Size); err != nil {
-		return fmt.Errorf("spool the snapshot: %w", err)
+		return fmt.Errorf("buffer the snapshot on disk: %w", err)
 	}
 	sum, err := b.finish()
 	if err != nil {
-		return fmt.Errorf("spool the snapshot: %w", err)
+		return fmt.Errorf("buffer the snapshot on disk: %w", err)
 	}
 	o, err := b.object(&SnapshotHeader{
 		Format: Version, Cluster: clusterOf(folder), Revision: db.Revision, Time: at,
@@ -237,7 +237,7 @@ func (w *Writer) take(ctx context.Context, state State, why, dir string) error {
 	if err := w.Store.Create(ctx, snapshotName(dir, folder, db.Revision, at), o); errors.Is(err, ErrExists) {
 		return w.adopt(ctx, state) // ours, after a lost response, or another writer's from the same second
 	} else if err != nil {
-		return fmt.Errorf("write a snapshot to the store: %w", err)
+		return fmt.Errorf("write a snapshot to S3: %w", err)
 	}
 	took := w.Clock.Now().Sub(began)
 	w.mu.Lock()

@@ -31,7 +31,7 @@ func OpenStopped(dir string, cluster uint64, temp func() (File, error)) (*Stoppe
 	}
 	err = db.View(func(tx *bolt.Tx) error {
 		if tx.Bucket(keyBucket) == nil {
-			return fmt.Errorf("%s is not a database of etcd", path)
+			return fmt.Errorf("%s is not an etcd database", path)
 		}
 		return nil
 	})

@@ -55,7 +55,7 @@ func (w *Writer) confirmHistory(ctx context.Context) error {
 		err = members.Agree(ctx, state.Revision)
 	}
 	if err != nil {
-		return fmt.Errorf("the archive has another history than this member: %w", err)
+		return fmt.Errorf("the archive's history differs from this member's: %w", err)
 	}
 	return nil
 }

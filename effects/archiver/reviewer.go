@@ -140,7 +140,7 @@ func (r *Reviewer) finish(err error) {
 	}
 	if r.failing.IsZero() {
 		r.failing = now
-		r.ports.Log.Warn().Err(err).Msg("cannot review the data that was set aside, retrying")
+		r.ports.Log.Warn().Err(err).Msg("cannot compare the member's old data with the cluster, retrying")
 	}
 	r.facts.Error, r.retryAt = err.Error(), now.Add(min(time.Second+now.Sub(r.failing), longestRest))
 }
@@ -235,6 +235,6 @@ func (r *review) discard(d states.AsideData, proof states.Proof, why string) err
 	if err := r.Aside.Discard(d, proof); err != nil {
 		return err
 	}
-	r.Log.Info().Str("directory", d.Name).Msg("deleted the data that was set aside: " + why)
+	r.Log.Info().Str("directory", d.Name).Msg("deleted the member's old data: " + why)
 	return nil
 }

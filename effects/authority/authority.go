@@ -156,7 +156,7 @@ func (k *Key) Signed(ca *x509.Certificate, use Use) error {
 // Proven returns the CA certificate that has signed the certificate of a server, out of those that the server shows behind it. It must be trusted, or one that
 // is must vouch for it. The name is that of the server; empty: any.
 func Proven(shown []*x509.Certificate, name string, trusts func(*x509.Certificate) error) (*x509.Certificate, error) {
-	err := errors.New("the member shows no CA certificate: it has no authority key")
+	err := errors.New("the member shows no CA certificate: its cluster has no CA key")
 	between := x509.NewCertPool()
 	for _, ca := range shown[1:] {
 		between.AddCert(ca)

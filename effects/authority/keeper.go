@@ -66,7 +66,7 @@ type Instance struct {
 }
 
 // ErrOther means that the instance trusts another authority than that of the key.
-var ErrOther = errors.New("the key belongs to another authority than the one that this instance trusts")
+var ErrOther = errors.New("the key is not the CA key that this instance trusts")
 
 // kept is a certificate that the instance must have.
 type kept struct {

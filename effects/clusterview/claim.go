@@ -30,11 +30,11 @@ func (v *View) ClaimRight() error {
 	}
 	switch ids := v.ClusterIDs(); {
 	case v.Claim.State != "formed":
-		return fmt.Errorf("the bootstrap claim is %q, want \"formed\"", v.Claim.State)
+		return fmt.Errorf("the claim is %q, and not yet \"formed\"", v.Claim.State)
 	case !slices.Equal(ids, []uint64{v.Claim.ClusterID}):
-		return fmt.Errorf("the bootstrap claim is of cluster %x, the servers are of %x", v.Claim.ClusterID, ids)
+		return fmt.Errorf("the claim names cluster %x, but the members are in %x", v.Claim.ClusterID, ids)
 	case !sameSet(v.Claim.Members, members):
-		return fmt.Errorf("the bootstrap claim lists %v, the members are %v", v.Claim.Members, members)
+		return fmt.Errorf("the claim lists %v, but the members are %v", v.Claim.Members, members)
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ func (v *View) ClaimRight() error {
 func (w *Watcher) askClaim(ctx context.Context) (Claim, error) {
 	texts, err := w.claimTexts(ctx)
 	if err != nil {
-		return Claim{}, fmt.Errorf("bootstrap claim: %w", err)
+		return Claim{}, fmt.Errorf("read the claim: %w", err)
 	}
 	var c Claim
 	for field := range strings.FieldsSeq(strings.Join(texts, " ")) {
@@ -53,7 +53,7 @@ func (w *Watcher) askClaim(ctx context.Context) (Claim, error) {
 			c.State = value
 		case "cluster":
 			if c.ClusterID, err = strconv.ParseUint(value, 16, 64); err != nil {
-				return Claim{}, fmt.Errorf("bootstrap claim: %w", err)
+				return Claim{}, fmt.Errorf("read the claim: %w", err)
 			}
 		case "members":
 			for member := range strings.SplitSeq(value, ",") {

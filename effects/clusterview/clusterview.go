@@ -125,7 +125,7 @@ func (w *Watcher) OneCluster() error {
 			ids = append(ids, fmt.Sprintf("%x", id))
 		}
 		slices.Sort(ids)
-		return fmt.Errorf("%d cluster IDs were seen, want one: %v", len(ids), ids)
+		return fmt.Errorf("%d cluster IDs were seen instead of one: %v", len(ids), ids)
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func (v *View) Healthy(n int) error {
 	case len(v.Errors) > 0:
 		return errors.Join(v.Errors...)
 	case len(service) != n || v.Desired != n:
-		return fmt.Errorf("the group has %d instances in service and desires %d, want %d", len(service), v.Desired, n)
+		return fmt.Errorf("the group has %d instances in service and a desired capacity of %d, and both should be %d", len(service), v.Desired, n)
 	}
 	for _, i := range service { // the cause, before its consequences
 		if i.Etcd.Err != nil {
@@ -141,9 +141,9 @@ func (i *Instance) healthy(service []Instance, peerPort int) error {
 		at := slices.IndexFunc(service, func(i Instance) bool { return i.ID == m.Name })
 		switch {
 		case m.Learner || len(m.ClientURLs) == 0:
-			return fmt.Errorf("lists member %x (%s), which is no started voter", m.ID, m.Name)
+			return fmt.Errorf("lists member %x (%s), which is not a started voter", m.ID, m.Name)
 		case at < 0:
-			return fmt.Errorf("lists member %x (%s), which is no instance of the group", m.ID, m.Name)
+			return fmt.Errorf("lists member %x (%s), which is not an instance of the group", m.ID, m.Name)
 		case service[at].Etcd.MemberID != m.ID || len(m.PeerURLs) != 1 ||
 			!strings.HasSuffix(m.PeerURLs[0], "://"+net.JoinHostPort(service[at].Address, strconv.Itoa(peerPort))):
 			return fmt.Errorf("lists member %x (%s) at %s, which does not match the instance", m.ID, m.Name, strings.Join(m.PeerURLs, " "))

@@ -48,7 +48,7 @@ func TestSettled(t *testing.T) {
 		want   string
 	}{
 		{"AWS does not answer", func(v *View) { v.Errors = []error{errors.New("throttled")} }, "throttled"},
-		{"scaling", func(v *View) { v.Desired = 5 }, "desires 5"},
+		{"scaling", func(v *View) { v.Desired = 5 }, "desired capacity of 5"},
 		{"instance leaving", func(v *View) { v.Instances[0].Lifecycle = "Terminating" }, "2 instances in service"},
 		{"etcd down", func(v *View) { v.Instances[1].Etcd = Etcd{Err: errors.New("refused")} }, "i-1: refused"},
 		{"learner", func(v *View) { v.Instances[2].Etcd.Learner = true }, "i-2: is a learner"},
@@ -57,17 +57,17 @@ func TestSettled(t *testing.T) {
 		{"two leaders", func(v *View) { v.Instances[2].Etcd.Leader = 102 }, "leader 66"},
 		{"two clusters", func(v *View) { v.Instances[2].Etcd.ClusterID = 8 }, "is in cluster 8"},
 		{"unknown member", func(v *View) { v.Instances[1].Etcd.Members = append(v.Instances[1].Etcd.Members, Member{ID: 5}) }, "lists 4 members"},
-		{"not started", func(v *View) { v.Instances[1].Etcd.Members[0].ClientURLs = nil }, "no started voter"},
-		{"member is no instance", func(v *View) { v.Instances[1].Etcd.Members[0].Name = "i-9" }, "no instance of the group"},
+		{"not started", func(v *View) { v.Instances[1].Etcd.Members[0].ClientURLs = nil }, "not a started voter"},
+		{"member is no instance", func(v *View) { v.Instances[1].Etcd.Members[0].Name = "i-9" }, "not an instance of the group"},
 		{"wrong address", func(v *View) { v.Instances[1].Etcd.Members[0].PeerURLs = []string{"http://127.16.0.99:7001"} }, "does not match the instance"},
 		{"wrong member", func(v *View) { v.Instances[0].Etcd.MemberID = 102 }, "does not match the instance"},
 		{"A too few", func(v *View) { v.DNS.A = v.DNS.A[1:] }, "the A records"},
 		{"A too many", func(v *View) { v.DNS.A = append(v.DNS.A, "127.16.0.99") }, "the A records"},
 		{"SRV missing", func(v *View) { delete(v.DNS.SRV, "_etcd-client") }, "_etcd-client"},
 		{"SRV port", func(v *View) { v.DNS.SRV["_etcd-server"] = v.DNS.SRV["_etcd"] }, "_etcd-server"},
-		{"no claim", func(v *View) { v.Claim = Claim{} }, "want \"formed\""},
-		{"claim pending", func(v *View) { v.Claim.State = "pending" }, "want \"formed\""},
-		{"claim of another cluster", func(v *View) { v.Claim.ClusterID = 8 }, "of cluster 8"},
+		{"no claim", func(v *View) { v.Claim = Claim{} }, "not yet \"formed\""},
+		{"claim pending", func(v *View) { v.Claim.State = "pending" }, "not yet \"formed\""},
+		{"claim of another cluster", func(v *View) { v.Claim.ClusterID = 8 }, "names cluster 8"},
 		{"claim of others", func(v *View) { v.Claim.Members[0] = "i-9" }, "lists [i-9"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

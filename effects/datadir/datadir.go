@@ -120,7 +120,7 @@ func (d *Dir) checkScheme(rec record) error {
 	case with && !d.authority:
 		return fmt.Errorf("%w: the member in %s has certificates from it", ErrOtherAuthority, d.etcd)
 	case d.authority && !with && rec.PeerTLS:
-		return fmt.Errorf("%w: the member in %s has certificates of another authority", ErrOtherAuthority, d.etcd)
+		return fmt.Errorf("%w: the member in %s has certificates of another CA", ErrOtherAuthority, d.etcd)
 	case d.authority && !with:
 		return d.setEncryption(states.Unencrypted)
 	case d.authority:

@@ -17,7 +17,7 @@ const (
 )
 
 // errDamaged means that the record was read, but is invalid. It may be replaced.
-var errDamaged = errors.New("the record beside the data is damaged")
+var errDamaged = errors.New("appliance.json in the data directory is damaged")
 
 // record is the content of appliance.json, the file beside the data.
 type record struct {
@@ -64,7 +64,7 @@ func readRecordOf(dir string) (record, error) {
 		return record{}, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	if err != nil {
-		return record{}, fmt.Errorf("the record beside the data cannot be read: %w", explain(err))
+		return record{}, fmt.Errorf("appliance.json in the data directory cannot be read: %w", explain(err))
 	}
 	var rec record
 	if err := json.Unmarshal(data, &rec); err != nil {

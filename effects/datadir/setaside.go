@@ -41,7 +41,7 @@ func (d *Dir) setAside(why string, keep bool) error {
 	}
 	dir, err := d.makeAside(parent, why)
 	if err != nil {
-		return fmt.Errorf("cannot set the data aside: %w", explain(err))
+		return fmt.Errorf("cannot move the old data away: %w", explain(err))
 	}
 	// Data first: after a crash in between there is a record without data, which the next start overwrites. In the other order, the data of a voter
 	// would remain without the record that says so.
@@ -50,7 +50,7 @@ func (d *Dir) setAside(why string, keep bool) error {
 		err = moveFile(filepath.Join(d.root, recordName), filepath.Join(dir, recordName))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot set the data aside: %w", explain(err))
+		return fmt.Errorf("cannot move the old data away: %w", explain(err))
 	}
 	return errors.Join(d.setEncryption(states.AsConfigured), syncDir(dir), syncDir(filepath.Dir(dir)), syncDir(d.root))
 }
@@ -74,7 +74,7 @@ func (d *Dir) setDatabaseAside() error {
 		err = os.Rename(filepath.Join(snap, "db"), filepath.Join(dir, "db"))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot set the database aside: %w", explain(err))
+		return fmt.Errorf("cannot move the old database away: %w", explain(err))
 	}
 	return errors.Join(syncDir(dir), syncDir(filepath.Dir(dir)), syncDir(snap))
 }

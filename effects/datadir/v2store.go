@@ -29,7 +29,7 @@ func V2Data(dir string) (states.Fact, error) {
 	_, outer := field(raw, 2)
 	_, store := field(outer, 1)
 	if store == nil {
-		return states.Unknown, fmt.Errorf("%s is not a snapshot of etcd", slices.Max(files))
+		return states.Unknown, fmt.Errorf("%s is not an etcd snapshot", slices.Max(files))
 	}
 	var v2 struct {
 		Root struct {

@@ -20,7 +20,7 @@ func (e *Etcd) Auth(ctx context.Context, endpoints []string) (states.Fact, error
 			return err
 		}
 		if body.Enabled == nil {
-			return fmt.Errorf("ask %s: %w", endpoint, errNoAuthState)
+			return fmt.Errorf("query %s: %w", endpoint, errNoAuthState)
 		}
 		on = states.Is(*body.Enabled)
 		return nil
@@ -28,4 +28,4 @@ func (e *Etcd) Auth(ctx context.Context, endpoints []string) (states.Fact, error
 	return on, err
 }
 
-var errNoAuthState = errors.New("the answer does not contain whether authentication is on")
+var errNoAuthState = errors.New("the response does not show whether authentication is enabled")

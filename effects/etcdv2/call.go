@@ -37,7 +37,7 @@ func (e *Etcd) open(ctx context.Context, method, endpoint, path, contentType, bo
 		return nil, fmt.Errorf("connect to %s: %w", endpoint, effects.ErrRefused)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", endpoint, effects.MarkTLS(err))
+		return nil, fmt.Errorf("query %s: %w", endpoint, effects.MarkTLS(err))
 	}
 	return resp, nil
 }
@@ -51,7 +51,7 @@ func (e *Etcd) call(ctx context.Context, method, endpoint, path, contentType, bo
 	defer resp.Body.Close()
 	got := answer{status: resp.StatusCode, header: resp.Header}
 	if got.body, err = effects.ReadAtMost(resp.Body, maxBody); err != nil {
-		return answer{}, fmt.Errorf("ask %s: %w", endpoint, err)
+		return answer{}, fmt.Errorf("query %s: %w", endpoint, err)
 	}
 	return got, nil
 }
@@ -63,10 +63,10 @@ func (e *Etcd) get(ctx context.Context, endpoint, path string, into any) (answer
 		return got, err
 	}
 	if got.status != http.StatusOK {
-		return got, fmt.Errorf("ask %s: %s: %w", endpoint, path, got.failure())
+		return got, fmt.Errorf("query %s: %s: %w", endpoint, path, got.failure())
 	}
 	if err := json.Unmarshal(got.body, into); err != nil {
-		return got, fmt.Errorf("ask %s: %s: %w", endpoint, path, err)
+		return got, fmt.Errorf("query %s: %s: %w", endpoint, path, err)
 	}
 	return got, nil
 }
@@ -113,7 +113,7 @@ func (e *Etcd) keys(ctx context.Context, method, endpoint, path string, query, f
 		Node node `json:"node"`
 	}
 	if err := json.Unmarshal(got.body, &event); err != nil {
-		return node{}, 0, fmt.Errorf("ask %s: %s: %w", endpoint, where, errors.Join(err, got.failure()))
+		return node{}, 0, fmt.Errorf("query %s: %s: %w", endpoint, where, errors.Join(err, got.failure()))
 	}
 	switch event.Code {
 	case 0:
@@ -123,5 +123,5 @@ func (e *Etcd) keys(ctx context.Context, method, endpoint, path string, query, f
 	case codeNotFound, codeCompare, codeNotDir, codeExists:
 		return node{}, event.Code, nil
 	}
-	return node{}, 0, fmt.Errorf("ask %s: %s: %w", endpoint, where, got.failure())
+	return node{}, 0, fmt.Errorf("query %s: %s: %w", endpoint, where, got.failure())
 }

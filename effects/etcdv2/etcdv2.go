@@ -60,7 +60,7 @@ func (e *Etcd) Forget([]string) {}
 // Close closes every idle connection.
 func (e *Etcd) Close() { e.client.CloseIdleConnections() }
 
-var errNoEndpoint = errors.New("no endpoint to ask")
+var errNoEndpoint = errors.New("no endpoint to query")
 
 // read asks the servers in order until one answers.
 func (e *Etcd) read(ctx context.Context, endpoints []string, ask func(context.Context, string) error) error {

@@ -26,10 +26,10 @@ type member struct {
 
 func (m *member) parse(endpoint string, a answer) error {
 	if a.status != http.StatusOK && a.status != http.StatusCreated {
-		return fmt.Errorf("ask %s: %w", endpoint, a.failure())
+		return fmt.Errorf("query %s: %w", endpoint, a.failure())
 	}
 	if err := json.Unmarshal(a.body, m); err != nil {
-		return fmt.Errorf("ask %s: %w", endpoint, err)
+		return fmt.Errorf("query %s: %w", endpoint, err)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (e *Etcd) Members(ctx context.Context, endpoints []string) (effects.EtcdMem
 		list.Members = make([]states.Member, len(body.Members))
 		for i := range body.Members {
 			if list.Members[i], err = body.Members[i].state(); err != nil {
-				return fmt.Errorf("ask %s: ID of a member: %w", endpoint, err)
+				return fmt.Errorf("query %s: ID of a member: %w", endpoint, err)
 			}
 			if m := &list.Members[i]; m.ClientURL == endpoint { // the answer does not name its server
 				list.By = m.ID

@@ -26,10 +26,10 @@ func (e *Etcd) Metrics(ctx context.Context, endpoint string) (m effects.EtcdMetr
 		}
 		defer resp.Body.Close()
 		if resp.StatusCode != http.StatusOK {
-			return fmt.Errorf("ask %s: /metrics: HTTP status %d", endpoint, resp.StatusCode)
+			return fmt.Errorf("query %s: /metrics: HTTP status %d", endpoint, resp.StatusCode)
 		}
 		if m, err = parseMetrics(resp.Body); err != nil {
-			return fmt.Errorf("ask %s: /metrics: %w", endpoint, err)
+			return fmt.Errorf("query %s: /metrics: %w", endpoint, err)
 		}
 		return nil
 	})
@@ -136,7 +136,7 @@ func (e *Etcd) CommandLine(ctx context.Context, endpoint string) (args []string,
 		defer resp.Body.Close()
 		var vars struct{ Cmdline []string }
 		if err := json.NewDecoder(io.LimitReader(resp.Body, maxMetrics)).Decode(&vars); err != nil || len(vars.Cmdline) == 0 {
-			return fmt.Errorf("ask %s: /debug/vars has no command line (HTTP status %d)", endpoint, resp.StatusCode)
+			return fmt.Errorf("query %s: /debug/vars has no command line (HTTP status %d)", endpoint, resp.StatusCode)
 		}
 		args = vars.Cmdline[1:]
 		return nil

@@ -78,14 +78,14 @@ func (e *Etcd) status(ctx context.Context, endpoint string) (s effects.EtcdStatu
 		return s, err
 	}
 	if s.Version, err = states.ParseVersion(v.Server); err != nil {
-		return s, fmt.Errorf("ask %s: %w", endpoint, err)
+		return s, fmt.Errorf("query %s: %w", endpoint, err)
 	}
 	var self member
 	if _, err = e.get(ctx, endpoint, "/v2/stats/self", &self); err != nil {
 		return s, err
 	}
 	if s.MemberID, err = strconv.ParseUint(self.ID, 16, 64); err != nil {
-		return s, fmt.Errorf("ask %s: its member ID: %w", endpoint, err)
+		return s, fmt.Errorf("query %s: its member ID: %w", endpoint, err)
 	}
 	if s.ClusterID, s.Leader, err = e.leader(ctx, endpoint); err != nil {
 		return s, err
@@ -96,7 +96,7 @@ func (e *Etcd) status(ctx context.Context, endpoint string) (s effects.EtcdStatu
 		return s, err
 	}
 	if s.Applied, err = strconv.ParseUint(root.header.Get("X-Raft-Index"), 10, 64); err != nil {
-		return s, fmt.Errorf("ask %s: its raft index: %w", endpoint, err)
+		return s, fmt.Errorf("query %s: its raft index: %w", endpoint, err)
 	}
 	if s.Leader == s.MemberID && !s.Version.MinorOf().Less(checksQuorum) || s.Leader != s.MemberID {
 		return s, nil
@@ -141,7 +141,7 @@ func (e *Etcd) quorumRead(ctx context.Context, endpoint string) error {
 func clusterID(endpoint string, a answer) (uint64, error) {
 	id, err := strconv.ParseUint(a.header.Get("X-Etcd-Cluster-ID"), 16, 64)
 	if err != nil {
-		return 0, fmt.Errorf("ask %s: its cluster ID: %w", endpoint, err)
+		return 0, fmt.Errorf("query %s: its cluster ID: %w", endpoint, err)
 	}
 	return id, nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 )
 
-var errNoEndpoint = errors.New("no endpoint to ask")
+var errNoEndpoint = errors.New("no endpoint to query")
 
 // meanings maps the errors of etcd to those that decisions depend on. rpctypes recognizes them by text and not by gRPC code, since some codes differ
 // between versions (3.0 has Internal where later ones have FailedPrecondition).

@@ -31,7 +31,7 @@ type Client struct {
 }
 
 // ErrRefused means that the members give this application no such certificate.
-var ErrRefused = errors.New("the cluster gives no certificate")
+var ErrRefused = errors.New("the cluster refuses to issue a certificate")
 
 const (
 	rounds = 3               // how often every member is asked
@@ -105,7 +105,7 @@ func (c *Client) ask(ctx context.Context, address string, private crypto.Signer,
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, nil, fmt.Errorf("%s answers with no certificate", address)
+		return nil, nil, fmt.Errorf("%s has returned no certificate", address)
 	}
 	certificate, err = x509.ParseCertificate(block.Bytes)
 	return certificate, ca, err

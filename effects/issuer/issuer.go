@@ -204,7 +204,7 @@ func (i *Issuer) identify(ctx context.Context, in *request, ca *x509.Certificate
 	defer func() { _ = response.Body.Close() }()
 	text, err := effects.ReadAtMost(response.Body, maxAnswer)
 	if err != nil {
-		return "", fmt.Errorf("read the answer of STS: %w", err)
+		return "", fmt.Errorf("read the response of STS: %w", err)
 	}
 	var answer struct {
 		GetCallerIdentityResponse struct{ GetCallerIdentityResult struct{ Arn string } }
@@ -217,7 +217,7 @@ func (i *Issuer) identify(ctx context.Context, in *request, ca *x509.Certificate
 	case (status == http.StatusBadRequest || status == http.StatusForbidden) && err == nil && answer.Error.Code != "Throttling":
 		return "", refuse(http.StatusUnauthorized, "STS rejects the proof of the IAM role: %s: %s", answer.Error.Code, answer.Error.Message)
 	default:
-		return "", fmt.Errorf("STS answers with %s %s", response.Status, answer.Error.Code)
+		return "", fmt.Errorf("STS responds with %s %s", response.Status, answer.Error.Code)
 	}
 }
 

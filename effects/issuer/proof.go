@@ -99,7 +99,7 @@ var (
 // proved returns the request to STS as the application has signed it.
 func (q *request) proved(ctx context.Context, sts string, ca *x509.Certificate) (*http.Request, error) {
 	if !authorizationHeader.MatchString(q.Authorization) || !dateHeader.MatchString(q.Date) || !tokenHeader.MatchString(q.Token) {
-		return nil, errors.New("the proof is no signed request of etcd-appliance cert")
+		return nil, errors.New("the proof is not a signed request of etcd-appliance cert")
 	}
 	r, err := callerIdentity(ctx, sts, ca, q.CSR)
 	if err != nil {

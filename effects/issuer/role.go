@@ -56,7 +56,7 @@ const root = "root"
 func CheckUser(name string) error {
 	switch {
 	case name == root:
-		return errors.New("the user root is for operators: sign its certificate with the authority key")
+		return errors.New("the user root is for operators: get its certificate with etcd-appliance cert and the permission kms:Sign")
 	case !authority.UserName.MatchString(name):
 		return fmt.Errorf("%q is not a name of 1 to 64 letters, digits, dots, hyphens, underscores and @", name)
 	}

@@ -102,7 +102,7 @@ func (p *Peers) Ask(ctx context.Context, address string) (effects.PeerAnswer, er
 		return answer, err
 	}
 	if answer.ClusterID, err = strconv.ParseUint(header.Get("X-Etcd-Cluster-ID"), 16, 64); err != nil {
-		return answer, fmt.Errorf("ask %s: cluster ID: %w", address, err)
+		return answer, fmt.Errorf("query %s: cluster ID: %w", address, err)
 	}
 	var version struct {
 		Cluster string `json:"etcdcluster"`
@@ -137,7 +137,7 @@ func (p *Peers) Data(ctx context.Context, address string, revision int64) (effec
 	_, err := p.getWith(ctx, address, "/members/hashkv", fmt.Sprintf(`{"revision":%d}`, revision), &answer)
 	switch {
 	case errors.Is(err, errNoSuchPath):
-		err = fmt.Errorf("ask %s: %w", address, effects.ErrNoHash)
+		err = fmt.Errorf("query %s: %w", address, effects.ErrNoHash)
 	case err != nil && strings.Contains(err.Error(), "has been compacted"):
 		err = fmt.Errorf("%w: %w", effects.ErrIncomparable, err)
 	}
@@ -194,28 +194,28 @@ func (p *Peers) getOver(ctx context.Context, scheme, address, path, body string,
 	}
 	resp, err := p.client.Do(req)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return nil, fmt.Errorf("ask %s: %w", address, effects.ErrRefused)
+		return nil, fmt.Errorf("query %s: %w", address, effects.ErrRefused)
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		err = fmt.Errorf("%w: that member has no TLS, and an instance with TLS cannot join its cluster: run etcd-appliance secure to encrypt the cluster, or remove --authority-key or the peer certificates from the configuration of this instance", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", address, effects.MarkTLS(err))
+		return nil, fmt.Errorf("query %s: %w", address, effects.MarkTLS(err))
 	}
 	defer resp.Body.Close()
 	text, err := effects.ReadAtMost(resp.Body, maxBody)
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
-		return nil, fmt.Errorf("ask %s: %s: %w", address, path, errNoSuchPath)
+		return nil, fmt.Errorf("query %s: %s: %w", address, path, errNoSuchPath)
 	case resp.StatusCode == http.StatusBadRequest:
-		return nil, fmt.Errorf("ask %s: %s: %s", address, path, bytes.TrimSpace(text))
+		return nil, fmt.Errorf("query %s: %s: %s", address, path, bytes.TrimSpace(text))
 	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("ask %s: %s: %s", address, path, resp.Status)
+		return nil, fmt.Errorf("query %s: %s: %s", address, path, resp.Status)
 	case err != nil:
-		return nil, fmt.Errorf("ask %s: %w", address, err)
+		return nil, fmt.Errorf("query %s: %w", address, err)
 	}
 	if err := json.Unmarshal(text, into); err != nil {
-		return nil, fmt.Errorf("ask %s: %s: %w", address, path, err)
+		return nil, fmt.Errorf("query %s: %s: %w", address, path, err)
 	}
 	return resp.Header, nil
 }

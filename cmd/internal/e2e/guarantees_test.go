@@ -92,7 +92,7 @@ func leadWithDamage(c *archivedCluster, view *clusterview.View) {
 	lead(c.ctx, c.t, c.Rig, damaged.ID)
 	c.rejoined(&damaged)
 	log, err := os.ReadFile(c.LogFile(damaged.ID))
-	if c.must(err); strings.Contains(string(log), "beginning a new folder") {
+	if c.must(err); strings.Contains(string(log), "starting a separate backup") {
 		c.t.Error("the archive has continued with the damaged data")
 	}
 }

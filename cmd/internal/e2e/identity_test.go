@@ -199,7 +199,7 @@ func operatorCommands(ctx context.Context, t *testing.T, r *rig.Rig, url string)
 	to := map[string]string{"3.5": "3.6", "3.6": "3.7", "3.7": "3.7"}[r.Options().EtcdVersion]
 	for _, tt := range []struct{ args, want string }{
 		{"ca", "BEGIN CERTIFICATE"},
-		{"unlock", "The upgrade lock is free"},
+		{"unlock", "No member holds the upgrade lock"},
 		{"preflight --to=" + to, "every member is a healthy voter"},
 	} {
 		args := append(strings.Fields(tt.args), "--authority-key="+rig.AuthorityKey, "--endpoints="+url, "--environment-file=/none")

@@ -154,7 +154,7 @@ func TestKept_LastCopyOutlivesItsInstance(t *testing.T) {
 	lead(ctx, t, r, follower.ID) // a new leader reads the notices at once
 	name := keptReport(ctx, t, &follower, func(text string) bool { return strings.Contains(text, last.ID) })
 	c.says(&follower, "kept diff "+name, "has changes of 20 keys that the cluster lacks")
-	c.says(&follower, "kept delete --yes "+name, "Dismissed")
+	c.says(&follower, "kept delete --yes "+name, "Cleared the report")
 	c.says(&follower, "kept list", "No data is kept.")
 }
 

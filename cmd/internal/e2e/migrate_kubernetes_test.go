@@ -172,7 +172,7 @@ func (p *controlPlane) reviewFirstFolder() {
 	p.await(kept+"list", 0, listed.String())
 	folder := listed.FindStringSubmatch(p.run(kept+"list", 0, listed.String()))[1]
 	p.run(kept+"diff --spool-dir . "+folder, 0, `^(/registry/leases/.*\n)?renewed  "1"  \(cluster: "2".*\n.*has compacted revision`)
-	p.run(kept+"delete "+folder, 0, "Dismissed")
+	p.run(kept+"delete "+folder, 0, "Cleared the report")
 }
 
 func (p *controlPlane) joinAndFinish(finish, leave string) {

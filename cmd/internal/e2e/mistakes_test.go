@@ -99,7 +99,7 @@ func TestSecure_IsTakenBackBeforeItBegins(t *testing.T) {
 	}
 	takeBack(ctx, t, r, "secure")
 	secure(ctx, t, r)
-	if out, err := tryChange(ctx, t, r, "secure", "--cancel"); err == nil || !strings.Contains(out, "cannot be taken back") {
+	if out, err := tryChange(ctx, t, r, "secure", "--cancel"); err == nil || !strings.Contains(out, "cannot be canceled") {
 		t.Errorf("got %v, want a refusal after the change", err)
 	}
 	if out, err := tryChange(ctx, t, r, "rekey", newKeyFlag(ctx, t, r)); err == nil || !strings.Contains(out, "secure --close-http first") {
@@ -136,7 +136,7 @@ func takeBack(ctx context.Context, t *testing.T, r *rig.Rig, command string, arg
 		}
 	}
 	cancelChanges("false")
-	if out, err := tryChange(ctx, t, r, command, append(args, "--step-timeout=10s")...); err == nil || !strings.Contains(out, "--cancel takes it back") {
+	if out, err := tryChange(ctx, t, r, command, append(args, "--step-timeout=10s")...); err == nil || !strings.Contains(out, "cancel it with --cancel") {
 		t.Fatalf("%s: got %v, want no progress", command, err)
 	}
 	cancelChanges("true")

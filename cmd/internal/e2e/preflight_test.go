@@ -125,7 +125,7 @@ func preflightAt23(t *testing.T, r *rig.Rig) {
 				t.Errorf("healthy cluster: %s", c)
 			}
 		}
-		if c := checks["upgrade path"]; code != 0 || len(checks) != 17 || c.Saw != "2.3 > 3.0, one minor at a time" {
+		if c := checks["upgrade path"]; code != 0 || len(checks) != 17 || c.Saw != "2.3 > 3.0, one minor version at a time" {
 			t.Errorf("code %d, %d checks, %s", code, len(checks), c)
 		}
 	}

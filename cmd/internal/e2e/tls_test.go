@@ -172,7 +172,7 @@ func TestTLS_SecuredClusterWorks(t *testing.T) {
 	t.Run("commands for operators accept certificates", func(t *testing.T) {
 		endpoint := "https://" + r.Latest().InService()[0].Address + ":2379"
 		out, err := exec.Command(rigtest.Daemon(t), append([]string{"unlock", "--endpoints", endpoint}, s.flags()...)...).CombinedOutput()
-		if err != nil || !strings.Contains(string(out), "The upgrade lock is free") {
+		if err != nil || !strings.Contains(string(out), "No member holds the upgrade lock") {
 			t.Errorf("unlock: %v\n%s", err, out)
 		}
 		out, _ = exec.Command(rigtest.Daemon(t), append([]string{"preflight", "--to", "3.7", "--endpoints", endpoint}, s.flags()...)...).CombinedOutput()

@@ -122,7 +122,7 @@ func holds(ctx context.Context, t *testing.T, r *rig.Rig, w *applications, minor
 		}
 	}
 	w.historyHolds(t)
-	for out := ""; !strings.Contains(out, "The upgrade lock is free"); time.Sleep(50 * time.Millisecond) {
+	for out := ""; !strings.Contains(out, "No member holds the upgrade lock"); time.Sleep(50 * time.Millisecond) {
 		var err error
 		switch out, err = unlock(t, r, v, "n"); {
 		case ctx.Err() != nil:

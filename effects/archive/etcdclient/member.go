@@ -49,7 +49,7 @@ func (c *Config) ask(ctx context.Context, endpoint string) (*member, error) {
 	return &member{Client: client, endpoint: endpoint, cluster: r.GetHeader().GetClusterId(), tls: c.TLS}, nil
 }
 
-var errOtherCluster = errors.New("another cluster answers")
+var errOtherCluster = errors.New("another cluster responds")
 
 // check returns an error if a response is from another cluster. Not every response says that.
 func (m *member) check(h *pb.ResponseHeader) error {

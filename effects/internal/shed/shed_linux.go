@@ -27,7 +27,7 @@ type shedder struct {
 // process ends. It spares connections from the address own, and from a [Dialer].
 func Start(pid, port int, own netip.Addr) (stop func(), err error) {
 	if !own.Is4() {
-		return nil, fmt.Errorf("%s is no IPv4 address", own)
+		return nil, fmt.Errorf("%s is not an IPv4 address", own)
 	}
 	s := &shedder{pid: pid, port: port, own: own, diverted: map[string]*os.File{}}
 	if s.pidfd, err = unix.PidfdOpen(pid, 0); err != nil {

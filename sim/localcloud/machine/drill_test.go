@@ -130,7 +130,7 @@ func failsWithoutPermission(t *testing.T, c *cluster) {
 	if detail := regexp.MustCompile(`i-0|\d+\.\d+\.\d+\.\d+|arn:|` + c.name + "|" + region + "|" + awsfake.AccountID).FindString(report); detail != "" {
 		t.Errorf("the report contains %s", detail)
 	}
-	if strings.Contains(out, "act 4 of") {
+	if strings.Contains(out, "step 4 of") {
 		t.Error("the drill has continued after a failure")
 	}
 }

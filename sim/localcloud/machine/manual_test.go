@@ -128,7 +128,7 @@ func (u user) enforces(t *testing.T) {
 	u.types(t, "", 0, "(is healthy.*){3}", "etcdctl --stack shop endpoint health")
 	u.types(t, "", 1, "would run there, as root", "etcdctl --stack shop --yes lock L -- id")
 	const admit = "admit app --prefix /app/ --enforce --stack shop"
-	u.types(t, "n\n", 1, "Admits +app: /app/.*Locks out +the clients of /legacy/.*Connected.*canceled", admit)
+	u.types(t, "n\n", 1, "Admits +app: /app/.*Locks out +clients that use /legacy/.*Connected.*canceled", admit)
 	u.types(t, "", 0, "Authentication Status: false", "etcdctl auth status --stack shop")
 	u.types(t, "y\n", 0, "Authentication is enabled.*export ETCDCTL_CACERT=", admit)
 	app := u.connect(t)

@@ -28,7 +28,7 @@ func reachesContainer(t *testing.T, c *cluster) {
 	l.run(t, "", 78, "no keys selected", "revert", "--at", "1s", name)
 	l.run(t, "y\n", 0, "running on.*Every instance.*runs etcd 3.7", "roll", "--to", "3.7", name)
 	l.run(t, "y\n", 0, "observing the cluster.*Every instance.*runs etcd 3.7", "roll", "--to", "3.7", "--replace", name)
-	l.run(t, "n\n", 1, "authority key.*Restarts +each of the 3 members twice.*canceled", "rekey", "--new-key", createKey(t), name)
+	l.run(t, "n\n", 1, "CA key.*Restarts +each of the 3 members twice.*canceled", "rekey", "--new-key", createKey(t), name)
 	l.run(t, "", 0, "The cluster is encrypted", "secure", "--close-http", name)
 	l.run(t, "", 1, "template drill-host", "drill", name)
 	l.run(t, "", 0, `ended: admit[^\n]*admin/lena, through Systems Manager.*canceled: rekey[^\n]*admin/lena`, "events", name)
@@ -124,6 +124,6 @@ func drillsOnHost(t *testing.T, c *cluster) {
 	})
 	defer cloud.Machine(id).PowerOff()
 	l := laptopOf(t, c)
-	l.signalAt(t, "act 3 of", os.Kill, "drill", "--yes", "--stack", c.name)
+	l.signalAt(t, "step 3 of", os.Kill, "drill", "--yes", "--stack", c.name)
 	l.run(t, "", 0, "resuming the same command, which was started on "+id+".*PASSED", "drill", "--yes", "--stack", c.name)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 )
 
@@ -99,7 +100,7 @@ func (a *Application) admitRole(ctx context.Context, etcd *cluster.Connection, o
 Next, on each machine of the application, install etcd-appliance and run as root:
   etcd-appliance cert %s --from %s --authority-key %s --dir /etc/%s --install
 Add --owner USER if the application is not root, and --restart UNIT if it reads its files only at startup.
-For a pod, a task or another account, see %s#renew-automatically`,
-		a.Role, describeLife(life), a.userFlag(), from, cli.Quote(c.TLS.SigningKey()), a.User, identityPage))
+For a pod, a task or another account, see `+docs.Pages+`identity.md#renew-automatically`,
+		a.Role, describeLife(life), a.userFlag(), from, cli.Quote(c.TLS.SigningKey()), a.User))
 	return nil
 }

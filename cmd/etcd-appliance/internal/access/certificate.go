@@ -38,8 +38,6 @@ import (
 // The ports that a command line need not name.
 const usualPort, usualClientPort = 2382, 2379
 
-const identityPage = docs.Pages + "identity.md"
-
 // signedLife is how long a certificate that an operator signs is valid by default.
 const signedLife = 90 * 24 * time.Hour
 
@@ -304,7 +302,7 @@ func explainRequest(err error, port string) error {
 	case isUnknown:
 		return cli.WithHint(err, "check the name; a private hosted zone resolves only in the VPCs that are associated with it")
 	case isUnreachable:
-		return cli.WithHint(err, "the cluster must have RoleCertificates=on (--certificate-port), and admit this machine to port "+port+": "+identityPage+"#certificates-for-iam-roles")
+		return cli.WithHint(err, "the cluster must have RoleCertificates=on (--certificate-port), and its security group must allow this machine on port "+port+": "+docs.Pages+"identity.md#certificates-for-iam-roles")
 	case errors.Is(err, issuer.ErrRefused) && strings.Contains(err.Error(), `"" is not a name`):
 		return cli.WithHint(err, "the cluster's release issues no certificates without a user: have the operator update it")
 	}

@@ -39,7 +39,7 @@ func (d *Dismissal) Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Conne
 		return cli.WithHint(err, cmp.Or(cli.HintOf(err), cluster.AccessHint(ctx, err, "check etcd-appliance status", etcd.Endpoints...)))
 	}
 	if a.certificate == nil && len(a.roles) == 0 && !a.hasUser {
-		t.Say(fmt.Sprintf("Nothing to change: the cluster has nothing of %s to remove. Certificates are watched for: %s.", d.User, cmp.Or(strings.Join(a.others, ", "), "no user")))
+		t.Say(fmt.Sprintf("Nothing to change: the cluster has nothing of %s to remove. It warns about the certificates of: %s.", d.User, cmp.Or(strings.Join(a.others, ", "), "no user")))
 		return nil
 	}
 	d.show(t, a)
@@ -80,7 +80,7 @@ func (d *Dismissal) observe(ctx context.Context, etcd *cluster.Connection) (*adm
 		return nil, err
 	}
 	if slices.Contains(roles, "root") {
-		return nil, cli.WithHint(fmt.Errorf("the user %s has the root role, so it is no application", d.User), "add --keep-user, or delete it with etcdctl")
+		return nil, cli.WithHint(fmt.Errorf("the user %s has the root role, so it is not an application", d.User), "add --keep-user, or delete it with etcdctl")
 	}
 	on, err := etcd.Auth(ctx, etcd.Endpoints)
 	a.hasUser, a.isEnforced = exists, on == states.Yes
@@ -98,7 +98,7 @@ func (d *Dismissal) show(t *ui.Terminal, a *admission) {
 	if c == nil {
 		return
 	}
-	t.Show("Forgets", "its certificate that is valid until %s UTC, so status and the alarm no longer warn of it", ui.UTC(c.NotAfter))
+	t.Show("Forgets", "its certificate that is valid until %s UTC, so status and the alarm no longer warn that it expires", ui.UTC(c.NotAfter))
 	if !d.KeepsUser && !a.isEnforced && c.NotAfter.After(time.Now()) {
 		t.Show("Note", "authentication is disabled, so that certificate grants access until it expires")
 	}

@@ -175,10 +175,10 @@ func (g *Grants) Show(t *ui.Terminal) {
 		t.Show("Admits", "%s: %s", cli.Escaped(u.Name), describeKeys(&u))
 	}
 	for _, prefix := range g.Stranded {
-		t.Show("Locks out", "the clients of %s, which no user may access", cli.Readable(prefix))
+		t.Show("Locks out", "clients that use %s, because no user may access these keys", cli.Readable(prefix))
 	}
 	if g.HasMore {
-		t.Show("Locks out", "the clients of more keys")
+		t.Show("Locks out", "clients that use further keys")
 	}
 	for _, role := range g.Unmapped {
 		t.Show("Locks out", "%s, whose user does not exist", cli.Escaped(role))

@@ -40,7 +40,7 @@ func CheckURL(cmd *cobra.Command, args []string) error {
 
 // AddClusterID adds the flag that selects one of an archive's clusters.
 func AddClusterID(flags *pflag.FlagSet, cluster *string) {
-	flags.StringVar(cluster, "cluster-id", "", "cluster `ID`, as shown by archive list")
+	flags.StringVar(cluster, "cluster-id", "", "use the backup of this cluster `ID`, such as the one before a restore; archive list shows the IDs")
 	cli.Public.Set(flags, "cluster-id")
 	cli.Selects.Set(flags, "cluster-id")
 }
@@ -48,7 +48,7 @@ func AddClusterID(flags *pflag.FlagSet, cluster *string) {
 // AddMoment adds the flags that select a moment of an archive. The caller copies the time to the target.
 func AddMoment(flags *pflag.FlagSet, at *ui.PastTime, target *archive.Target) {
 	at.Add(flags, "at", "")
-	flags.Var((*ui.Revision)(&target.Revision), "revision", "etcd revision to restore")
+	flags.Var((*ui.Revision)(&target.Revision), "revision", "etcd `revision` to use, instead of --at; history shows revisions")
 	cli.Public.Set(flags, "at", "revision")
 	AddClusterID(flags, &target.Cluster)
 }

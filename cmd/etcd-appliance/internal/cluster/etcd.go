@@ -47,8 +47,8 @@ func (e *EtcdFlags) files() tlsfiles.Files {
 func (e *EtcdFlags) Add(flags *pflag.FlagSet) {
 	e.all = flags
 	e.Flags.Add(flags)
-	flags.StringVar(&e.user, "user", "", "`USER:PASSWORD` if authentication is enabled; the default password is ETCDCTL_PASSWORD")
-	flags.StringVar(&e.Dir, "spool-dir", "/var/tmp", "`directory` for temporary files, with space for the database; on a member, the default is its data directory")
+	flags.StringVar(&e.user, "user", "", "log in as `USER:PASSWORD` (default password: ETCDCTL_PASSWORD)")
+	flags.StringVar(&e.Dir, "spool-dir", "/var/tmp", "`directory` for temporary files, with space for a copy of the database (default: the data directory on a member, otherwise /var/tmp)")
 	cli.Manual.Set(flags, "user", "spool-dir")
 	cli.Secret.Set(flags, "user")
 	cli.LocalFile.Set(flags, "spool-dir")

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
@@ -48,7 +49,7 @@ func (e *ExistingCA) Load(use authority.Use) (*tls.Certificate, error) {
 		err = fmt.Errorf("%s is not a CA certificate", cert)
 	case pair.Leaf.MaxPathLenZero:
 		return nil, cli.WithHint(fmt.Errorf("%s may not sign an intermediate CA (pathlen:0)", cert),
-			"give the instances certificate files from this CA: docs/migrate.md#other-certificate-setups")
+			"give the instances certificate files from this CA: "+docs.Pages+"migrate.md#other-certificate-setups")
 	default:
 		return &pair, nil
 	}

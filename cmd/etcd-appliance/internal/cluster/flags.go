@@ -36,7 +36,7 @@ var connectionSettings = []config.Usage{
 	{"config", "the daemon's configuration file"},
 	{"data-dir", "the daemon's data directory"},
 	{"client-port", "etcd client port"},
-	{"authority-key", "KMS key that signs the cluster's certificates"},
+	{"authority-key", "the CA key: the KMS key that signs the cluster's certificates"},
 	{"cluster-name", "cluster name (default: the group name)"},
 	{"cert-file", "client certificate"},
 	{"key-file", "private key for --cert-file"},

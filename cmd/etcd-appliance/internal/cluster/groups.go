@@ -68,7 +68,7 @@ func (g Groups) Views() (views []clusterview.Group) {
 
 // AddAlso adds the flag that names the groups in other regions.
 func AddAlso(flags *pflag.FlagSet, also *[]string) {
-	flags.StringArrayVar(also, "also", nil, "the cluster's group in another region, as REGION=NAME; repeatable")
+	flags.StringArrayVar(also, "also", nil, "`REGION=NAME` of the cluster's group in another region; repeatable")
 	cli.Common.Set(flags, "also")
 	cli.Selects.Set(flags, "also")
 }

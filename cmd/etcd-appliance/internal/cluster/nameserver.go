@@ -13,7 +13,7 @@ import (
 
 // AddNameserver adds the flag for [Nameserver].
 func AddNameserver(flags *pflag.FlagSet, value *string) {
-	flags.StringVar(value, "nameserver", "", "name server for the DNS records, as HOST or HOST:PORT (default: from /etc/resolv.conf)")
+	flags.StringVar(value, "nameserver", "", "name server for the cluster's DNS records, as `HOST` or HOST:PORT (default: from /etc/resolv.conf)")
 	cli.Manual.Set(flags, "nameserver")
 }
 

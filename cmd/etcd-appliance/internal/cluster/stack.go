@@ -21,6 +21,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
@@ -129,7 +130,7 @@ func variablesOf(ctx context.Context, settings aws.Config, g *types.AutoScalingG
 	}
 	if cmp.Or(v["ETCD_APPLIANCE_HOSTED_ZONE"], v["HOSTED_ZONE"], v["ETCD_APPLIANCE_BUCKET"]) == "" {
 		return nil, cli.WithHint(fmt.Errorf("the user data of the group %s has no etcd-appliance settings", *g.AutoScalingGroupName),
-			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: docs/group.md#commands")
+			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: "+docs.Pages+"group.md#commands")
 	}
 	v["ETCD_APPLIANCE_AUTHORITY_KEY"] = cmp.Or(v[effects.KeyTag], v["ETCD_APPLIANCE_AUTHORITY_KEY"]) // secure and rekey set the tag
 	v["ETCD_APPLIANCE_GROUP"] = *g.AutoScalingGroupName

@@ -50,7 +50,7 @@ func (spec *Spec) addFlags(cmd *cobra.Command) {
 		flags.Lookup("stack").Usage = "`name` of the cluster, instead of the argument"
 	}
 	if spec.Credentials != Caller {
-		flags.String("instance", "", "`ID` of the instance on which to run the command (default: chosen if one is needed)")
+		flags.String("instance", "", "`ID` of the instance on which to run the command (default: chosen automatically, if the command needs one)")
 		_ = cmd.RegisterFlagCompletionFunc("instance", CompleteInstances)
 		cli.Selects.Set(flags, "instance")
 	}
@@ -58,7 +58,7 @@ func (spec *Spec) addFlags(cmd *cobra.Command) {
 		AddQueryFlag(flags)
 	}
 	if spec.Changes != Nothing {
-		flags.Bool("yes", false, "do not ask for confirmation")
+		flags.Bool("yes", false, "do not prompt for confirmation")
 		flags.Bool("dry-run", false, "show the plan, and change nothing")
 	}
 	switch {

@@ -65,7 +65,7 @@ func (i *identity) who(ctx context.Context) (who authority.Instance, err error) 
 	for _, text := range addresses {
 		address := net.ParseIP(text)
 		if address == nil {
-			return who, fmt.Errorf("an address of this instance is %q, which is none", text)
+			return who, fmt.Errorf("this instance has the invalid address %q", text)
 		}
 		who.Addresses = append(who.Addresses, address)
 		if address.IsLoopback() { // servers on one machine connect from its first address, whatever their own is

@@ -155,9 +155,9 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	}
 	if key := world.NewKey(); key != "" && !c.DryRun {
 		if err := options.Disk.UseKey(key); err != nil { // the command may have failed, and without the key the next daemon would start again too
-			return fmt.Errorf("store the authority key that the tag of the group names: %w", err)
+			return fmt.Errorf("store the CA key from the group's tag: %w", err)
 		}
-		log.Info().Str("key", key).Msg("starting the daemon again with the authority key of the group")
+		log.Info().Str("key", key).Msg("starting the daemon again with the group's CA key")
 		flush()
 		return syscall.Exec("/proc/self/exe", os.Args, os.Environ()) //nolint:gosec // the same command again; etcd keeps running, as when the daemon is killed
 	}

@@ -46,7 +46,7 @@ func outside(c config.Config, board *status.Board, log zerolog.Logger) effects.O
 		KeyFits: func(name string) error {
 			_, err := config.ParseKeys(name)
 			if c.DryRun {
-				err = errors.New("is a key that a dry run does not use") // it cannot start again with it
+				err = errors.New("is not applied in a dry run") // it cannot start again with it
 			}
 			return err
 		},

@@ -16,6 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -88,7 +89,7 @@ func prepareDir(c *config.Config, dir *datadir.Dir) error {
 		return cli.WithHint(err, "add --authority-key to the configuration of this instance again")
 	case err != nil:
 		return cli.WithHint(err, "configure the peer certificates as when the member was created;"+
-			" docs/identity.md explains how to enable TLS")
+			" to enable TLS, see "+docs.Pages+"identity.md")
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ const InputLimit = 16 << 10
 const withRoute = "run it on a machine with etcdctl and a route to the members"
 
 func refuse(why, hint string) error {
-	return cli.WithHint(errors.New("this line cannot run on an instance, because "+why), hint)
+	return cli.WithHint(errors.New("this etcdctl command cannot run on an instance, because "+why), hint)
 }
 
 // CheckReceived returns why an instance must not run the line for a caller elsewhere.

@@ -67,7 +67,7 @@ func ExistingArchive(ctx context.Context, location, key string) (*archive.Bucket
 	if folders, err := former.Folders(ctx); err != nil || len(folders) == 0 {
 		return store, nil //nolint:nilerr // a role need not have access to another folder
 	}
-	fmt.Fprintf(os.Stderr, "warning: %s has no archive: reading %s, where the first release wrote it\n", location, FormerLocation(location))
+	fmt.Fprintf(os.Stderr, "warning: %s has no archive: reading %s, where an earlier build wrote it\n", location, FormerLocation(location))
 	return &former, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
@@ -18,9 +19,9 @@ func ExplainKey(err error) error {
 	answer, answered := errors.AsType[smithy.APIError](err)
 	switch {
 	case ofAWS && operation.Service() == "KMS" && answered && answer.ErrorCode() != "ThrottlingException":
-		return cli.WithHint(err, "the key must exist in this region with the key spec RSA_3072, and its policy must allow kms:GetPublicKey and kms:Sign: docs/identity.md")
+		return cli.WithHint(err, "the key must exist in this region with the key spec RSA_3072, and its policy must allow kms:GetPublicKey and kms:Sign: "+docs.Pages+"identity.md")
 	case errors.Is(err, authority.ErrOther):
-		return cli.WithHint(err, "a cluster keeps its key: name the one that it was formed with, or delete tls/ in the data directory of an instance that has no other data")
+		return cli.WithHint(err, "a cluster keeps its key: name the one that it was created with, or delete tls/ in the data directory of an instance that has no other data")
 	case errors.Is(err, fs.ErrPermission):
 		return cli.WithHint(err, "the file must belong to the user of the daemon, and a command needs the rights of that user or of root")
 	}

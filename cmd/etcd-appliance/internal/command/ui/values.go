@@ -27,7 +27,7 @@ func (m *PastTime) Add(flags *pflag.FlagSet, name, byDefault string) {
 	if byDefault != "" {
 		_ = m.Set(byDefault) // a test runs every command
 	}
-	flags.Var(m, name, "UTC timestamp, or a relative time such as 90m")
+	flags.Var(m, name, "time in UTC, such as '2026-12-17 10:32', or how long ago, such as 90m")
 }
 
 // IsRelative reports whether the text means another time on another day.

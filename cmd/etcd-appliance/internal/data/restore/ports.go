@@ -42,7 +42,7 @@ type Command struct {
 
 // AddFlags adds the flag of both commands.
 func (c *Command) AddFlags(flags *pflag.FlagSet) {
-	flags.BoolVar(&c.AbandonSilent, "abandon-unreachable", false, "replace the cluster although unreachable members may still serve it")
+	flags.BoolVar(&c.AbandonSilent, "abandon-unreachable", false, "continue even if unreachable members may still serve clients; their later writes are lost")
 }
 
 // Recover runs [operation.Recover].

@@ -11,6 +11,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
@@ -28,7 +29,7 @@ type printer struct {
 // garbageCollectorWarning also applies to an atomic revert: the collector remembers the UIDs of
 // deleted owners, and does not look them up again.
 const garbageCollectorWarning = "unless kube-controller-manager is stopped during the revert, its garbage collector " +
-	"deletes Kubernetes objects again: docs/recovery.md#bring-back-a-kubernetes-namespace"
+	"deletes Kubernetes objects again: " + docs.Pages + "recovery.md#bring-back-a-kubernetes-namespace"
 
 func (p *printer) Warn(text string) { fmt.Fprintln(p.errOut, "warning:", text) }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 )
@@ -64,7 +65,7 @@ func uploadMember(ctx context.Context, c *command.Call) error {
 
 // FetchMember has an instance upload its member's data, and downloads that. The relay is too slow for it.
 func FetchMember(ctx context.Context, c *command.Call) error {
-	store, err := transit(ctx, c, "run the command on the instance, and copy the file from there: docs/instance.md")
+	store, err := transit(ctx, c, "run the command on the instance, and copy the file from there: "+docs.Pages+"instance.md")
 	if err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func explainMember(dir string, err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return cli.WithHint(fmt.Errorf("%s has no data of a member: %w", dir, err), "name the cluster with --stack, or another of its instances with --instance")
 	case errors.Is(err, archive.ErrChanged):
-		return cli.WithHint(err, "the member applies writes, so it has a quorum: leave out --"+FromDiskFlag)
+		return cli.WithHint(err, "the member is still accepting writes, so the cluster has a quorum: leave out --"+FromDiskFlag)
 	}
 	return err
 }

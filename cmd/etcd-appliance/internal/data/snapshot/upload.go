@@ -13,6 +13,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
@@ -58,7 +59,7 @@ func openArgument(ctx context.Context, c *command.Call, dir string) (*files.Inpu
 // uploadArgument stores the snapshot where the instances may read it, and returns its URL. The name is
 // its checksum, so the same data resumes the same restore.
 func uploadArgument(ctx context.Context, c *command.Call) (string, error) {
-	store, err := transit(ctx, c, "copy the file to an instance, and run the command there: docs/instance.md")
+	store, err := transit(ctx, c, "copy the file to an instance, and run the command there: "+docs.Pages+"instance.md")
 	if err != nil {
 		return "", err
 	}

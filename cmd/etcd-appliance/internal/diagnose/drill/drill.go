@@ -151,7 +151,7 @@ func (d *Drill) Program() []acts.Act {
 		}))
 	}
 	if d.Survey != nil {
-		program = append(program, act("read the verdict from CloudWatch", d.awaitVerdict))
+		program = append(program, act("check that CloudWatch shows a healthy cluster", d.awaitVerdict))
 	}
 	return program
 }

@@ -26,7 +26,7 @@ func (d *Drill) showProgress() (stop func()) {
 		for shown, at := 0, time.Now(); wait.Sleep(ctx, 200*time.Millisecond) == nil; {
 			all := d.play.Outcomes()
 			for ; shown < len(all) && !all[shown].Begun.IsZero(); shown, at = shown+1, time.Now() {
-				fmt.Fprintf(d.Out, "act %d of %d: %s\n", shown+1, len(all), all[shown].Title)
+				fmt.Fprintf(d.Out, "step %d of %d: %s\n", shown+1, len(all), all[shown].Title)
 			}
 			if shown > 0 && time.Since(at) >= 30*time.Second {
 				at = time.Now()

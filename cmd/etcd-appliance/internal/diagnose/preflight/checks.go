@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -146,7 +147,7 @@ func Checks(s *Seen) []Check {
 }
 
 func (s *Seen) health() Check {
-	const fix = "repair or replace that member first: docs/reports.md#member_unhealthy"
+	const fix = "repair or replace that member first: " + docs.Pages + "reports.md#member_unhealthy"
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
 		case !m.Started():
@@ -165,7 +166,7 @@ func (s *Seen) health() Check {
 func (s *Seen) alarms() Check {
 	for i := range s.Members {
 		if m := &s.Members[i]; m.Alarm != "" {
-			return fail("alarms", "remove the cause, then run etcdctl alarm disarm: docs/operations.md#alarms-of-etcd", "member %s has raised an alarm: %s", m.Key(), m.Alarm)
+			return fail("alarms", "remove the cause, then run etcdctl alarm disarm: "+docs.Pages+"operations.md#alarms-of-etcd", "member %s has raised an alarm: %s", m.Key(), m.Alarm)
 		}
 	}
 	return pass("alarms", "none")
@@ -196,7 +197,7 @@ func (s *Seen) group() Check {
 // roll checks the only permission of etcd-appliance roll that the others do not need.
 func (s *Seen) roll() Check {
 	if s.TagErr != nil {
-		return warn("roll", "for etcd-appliance roll, use credentials that may call autoscaling:CreateOrUpdateTags, or update the policy of the role: docs/group.md#iam-policy",
+		return warn("roll", "for etcd-appliance roll, use credentials that may call autoscaling:CreateOrUpdateTags, or update the policy of the role: "+docs.Pages+"group.md#iam-policy",
 			"cannot set a tag of %s: %v", s.Group, s.TagErr)
 	}
 	return pass("roll", "can set the tags of %s", s.Group)
@@ -205,7 +206,7 @@ func (s *Seen) roll() Check {
 // names checks that clients find the members, and so does roll. It shows the attributes of the VPC,
 // which the role of the instances may not read.
 func (s *Seen) names() Check {
-	const fix = "if this host is in the VPC of the cluster, turn on enableDnsSupport and enableDnsHostnames there: docs/install.md#what-you-need"
+	const fix = "if this host is in the VPC of the cluster, turn on enableDnsSupport and enableDnsHostnames there: " + docs.Pages + "install.md#what-you-need"
 	switch {
 	case s.PublishedErr != nil:
 		return warn("names", fix, "%s does not resolve: %v", s.Name, s.PublishedErr)
@@ -256,7 +257,7 @@ func (s *Seen) path() ([]states.UpgradeStep, Check) {
 	case !low.Known():
 		return path, fail(what, "name healthy members with --endpoints", "no member reports its version")
 	case s.To.Less(low):
-		return path, fail(what, "see docs/upgrading.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, s.To)
+		return path, fail(what, "see "+docs.Pages+"upgrading.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, s.To)
 	case low == s.To:
 		return path, pass(what, "every member runs etcd %s", low)
 	case len(path) == 0:
@@ -270,13 +271,13 @@ func (s *Seen) path() ([]states.UpgradeStep, Check) {
 	if low != high {
 		return path, warn(what, "nothing to do if this upgrade is in progress", "%s; some members already run %s", text, high)
 	}
-	return path, pass(what, "%s, one minor at a time", text)
+	return path, pass(what, "%s, one minor version at a time", text)
 }
 
 // clusterVersion checks that the cluster version is the minor that the members run, because each step starts there. etcd raises it
 // when every member has reported its version.
 func (s *Seen) clusterVersion() Check {
-	const fix = "wait; etcd asks all members every 4 s, so if this persists, look for one that does not answer"
+	const fix = "wait; etcd asks all members every 4 s, so if this persists, look for one that does not respond"
 	low, _ := s.minors()
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
@@ -399,7 +400,7 @@ func (s *Seen) v3(step *states.UpgradeStep) Check {
 }
 
 func (s *Seen) v2() Check {
-	const fix = "find and delete them with the tools of etcd 3.5: docs/upgrading.md#data-of-the-v2-store"
+	const fix = "find and delete them with the tools of etcd 3.5: " + docs.Pages + "upgrading.md#data-of-the-v2-store"
 	for i := range s.Members {
 		if m := &s.Members[i]; m.V2Keys == states.Yes {
 			return fail("v2 data", fix, "member %s has keys in the v2 store, and etcd 3.6 does not start with them", m.Key())
@@ -413,7 +414,7 @@ func (s *Seen) v2() Check {
 	case !slices.ContainsFunc(s.Members, func(m Member) bool { return m.V2Keys != states.No }):
 		return pass("v2 data", "the v2 API of every member lists no keys")
 	}
-	return warn("v2 data", "check with the tools of etcd 3.5: docs/upgrading.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(s.V2Err, datadir.ErrNoSnapshot))
+	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"upgrading.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(s.V2Err, datadir.ErrNoSnapshot))
 }
 
 func (s *Seen) locks() []Check {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -38,7 +39,7 @@ func WriteTimes(dir string) (median, most time.Duration, err error) {
 }
 
 func (s *Seen) disk() Check {
-	const what, fix = "disk", "use a faster volume, such as gp3, and nothing else on it: docs/status.md#find-out-why-it-is-slow"
+	const what, fix = "disk", "use a faster volume, such as gp3, and nothing else on it: " + docs.Pages + "status.md#find-out-why-it-is-slow"
 	switch {
 	case s.WriteErr != nil:
 		return warn(what, "run this as root", "cannot write to the data directory here: %v", s.WriteErr)

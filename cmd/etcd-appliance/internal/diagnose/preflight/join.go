@@ -54,7 +54,7 @@ func (e *Existing) group() Check {
 		return warn(what, needsGroup, "no instance is known")
 	}
 	if slices.ContainsFunc(e.Instances, func(s status.Status) bool { return s.Migration.OwnCluster }) {
-		return fail(what, "create a new group with another name and --join", "it has a cluster of its own, and joins no other")
+		return fail(what, "create a new group with another name and --join", "it already has its own cluster, and cannot join another")
 	}
 	return pass(what, "it has no cluster of its own")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -52,7 +53,7 @@ func (e *Existing) settings() Check {
 		}
 	}
 	if hidden := e.hidden(); hidden != "" {
-		return warn(what, "compare compaction, request limits, tokens and corruption checks yourself: docs/migrate.md#settings",
+		return warn(what, "compare compaction, request limits, tokens and corruption checks yourself: "+docs.Pages+"migrate.md#settings",
 			"the quota fits%s", hidden)
 	}
 	return pass(what, "the instances have the old members' compaction, limits, tokens and checks")

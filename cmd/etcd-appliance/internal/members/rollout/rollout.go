@@ -116,7 +116,7 @@ func (s *State) isUntouched(had string) bool {
 }
 
 // ErrBegun means that a change cannot be taken back.
-var ErrBegun = errors.New("a member has already begun the change, so it cannot be taken back")
+var ErrBegun = errors.New("a member has already started the change, so it cannot be canceled")
 
 // looksToSettle outlasts the 20 s in which daemons read tags after an announcement, at one look a second.
 const looksToSettle = 25

@@ -34,7 +34,7 @@ type Flags struct {
 // Add adds the flags.
 func (f *Flags) Add(flags *pflag.FlagSet) {
 	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
-	f.members.Add(flags, config.Usage{"group", "auto-scaling group name (default: this instance's)"})
+	f.members.Add(flags, config.Usage{"group", "Auto Scaling group name (default: this instance's)"})
 }
 
 func (f *Flags) config(ctx context.Context, call *command.Call) (config.Config, error) {
@@ -143,7 +143,7 @@ func (s *change) apply(ctx context.Context, tags map[string]string, done func([]
 	case ctx.Err() != nil:
 		return cli.WithHint(errors.New("interrupted: the daemons continue"), "to watch them, run the same command again")
 	case err != nil && cli.HintOf(err) == "":
-		return cli.WithHint(err, "etcd-appliance status shows what blocks the change; until a member has begun it, --cancel takes it back")
+		return cli.WithHint(err, "etcd-appliance status shows what blocks the change; until a member has started it, you can cancel it with --cancel")
 	}
 	return err
 }
@@ -163,7 +163,7 @@ func (s *change) takeBack(ctx context.Context, had string, tags map[string]strin
 	}
 	err := s.rollout.TakeBack(ctx, s.Terminal, rollout.Undo{Had: had, Tags: tags, IsPending: isPending, Observe: observe})
 	if err == nil && isPending && !s.DryRun {
-		fmt.Fprintln(s.Out, "The change is taken back, and no member has changed.")
+		fmt.Fprintln(s.Out, "The change is canceled, and no member has changed.")
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -25,7 +26,7 @@ func (f *Flags) Rekey(ctx context.Context, call *command.Call, newKey string, cl
 	case err != nil:
 		return err
 	case newKey == "":
-		return cli.UsageError(cli.WithHint(errors.New("no new key specified"), "specify it with --new-key; docs/identity.md explains how to create it"))
+		return cli.UsageError(cli.WithHint(errors.New("no new key specified"), "specify it with --new-key; to create one, see "+docs.Pages+"identity.md"))
 	case !c.HasAuthority():
 		return cli.UsageError(cli.WithHint(errors.New("no current key specified"),
 			"specify it with --authority-key; to encrypt a cluster that has none, use etcd-appliance secure"))
@@ -94,9 +95,9 @@ func (r *rekeyer) trustOf(ctx context.Context, m *states.Member) string {
 
 func describeTrust(keys states.Trust) string {
 	if keys == "" {
-		return "no authority key"
+		return "no CA key"
 	}
-	return "authority key " + strings.ReplaceAll(string(keys), " ", " and ")
+	return "CA key " + strings.ReplaceAll(string(keys), " ", " and ")
 }
 
 // cancel takes back the step that the command line names.

@@ -10,6 +10,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -21,7 +22,7 @@ func (f *Flags) Secure(ctx context.Context, call *command.Call, closeHTTP bool) 
 		return err
 	}
 	if c.TLS.AuthorityKey == "" {
-		return cli.UsageError(cli.WithHint(errors.New("no CA key specified"), "specify it with --authority-key; docs/identity.md explains how to create it"))
+		return cli.UsageError(cli.WithHint(errors.New("no CA key specified"), "specify it with --authority-key; to create one, see "+docs.Pages+"identity.md"))
 	}
 	if _, err := connect.Key(ctx, c.TLS.SigningKey()); err != nil {
 		return err
@@ -113,7 +114,7 @@ func (s *securer) tagsFor(e states.Encryption) map[string]string {
 
 // cancel takes back the step that the command line names.
 func (s *securer) cancel(ctx context.Context) error {
-	if _, err := s.firstLook(ctx, "is already secured, which cannot be taken back"); err != nil {
+	if _, err := s.firstLook(ctx, "is already secured, which cannot be undone"); err != nil {
 		return err
 	}
 	before, decisive := states.Unencrypted, effects.KeyTag

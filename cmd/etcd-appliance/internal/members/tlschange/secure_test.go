@@ -53,7 +53,7 @@ func (closedCluster) Members(context.Context, []string) (effects.EtcdMembers, er
 func TestSecure_CancelExplainsAClusterWithoutPlainHTTP(t *testing.T) {
 	s := securer{target: states.PeersEncrypted}
 	s.etcd, s.Terminal = closedCluster{}, &ui.Terminal{Out: io.Discard}
-	if hint := cli.HintOf(s.cancel(t.Context())); !strings.Contains(hint, "only TLS is already secured, which cannot be taken back") {
+	if hint := cli.HintOf(s.cancel(t.Context())); !strings.Contains(hint, "only TLS is already secured, which cannot be undone") {
 		t.Errorf("the hint is %q", hint)
 	}
 }
