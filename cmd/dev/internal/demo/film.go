@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/xml"
 	"fmt"
+	"math"
 	"reflect"
 	"regexp"
 	"strings"
@@ -108,9 +109,10 @@ func (f *film) shown(from, to int) string {
 	return ">"
 }
 
-// second returns when the film shows a shot.
+// second returns when the film shows a shot. It is rounded as it is written, or a line would end
+// before its successor begins, and flicker.
 func (f *film) second(n int) float64 {
-	return float64(f.shots[n].at) / float64(f.shots[len(f.shots)-1].at) * filmLength.Seconds()
+	return math.Round(10*float64(f.shots[n].at)/float64(f.shots[len(f.shots)-1].at)*filmLength.Seconds()) / 10
 }
 
 var filmClasses = map[style]string{bold: ` class="b"`, dim: ` class="d"`, good: ` class="g"`, busy: ` class="y"`, bad: ` class="r"`}
