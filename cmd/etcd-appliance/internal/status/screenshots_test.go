@@ -44,7 +44,7 @@ func TestScreenshots_ShowAHealthyCluster(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(*screenshots, "status.svg"), terminal("$ etcd-appliance status\n"+screen), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	dom(t, b, "--window-size=1100,850", "--hide-scrollbars", "--screenshot="+filepath.Join(*screenshots, "page.png"))
+	dom(t, b, "--window-size=1100,884", "--hide-scrollbars", "--screenshot="+filepath.Join(*screenshots, "page.png"))
 }
 
 // terminal renders text as SVG. It uses no-break spaces, because SVG collapses ordinary ones.
