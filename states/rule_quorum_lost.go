@@ -110,7 +110,7 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 			"if no member can be started, run etcd-appliance restore --cluster", Remedy{RestoreLatest, t.Self.ID}
 	case t.isMigrating():
 		return "quorum lost during a migration, so no automatic recovery: start the failed members; if they are lost, keep either the old machines or the group: " +
-			"docs/migrate.md#if-the-quorum-is-lost", Remedy{Action: CheckOthers}
+			"https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/migrate.md#if-the-quorum-is-lost", Remedy{Action: CheckOthers}
 	case next.willAct:
 		return "quorum permanently lost, too many members are terminated: " + who + "; " + next.text, remedy
 	case t.quorumTerminated():

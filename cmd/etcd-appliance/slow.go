@@ -59,7 +59,7 @@ Run it while the cluster is slow. It changes nothing.`,
 				break
 			}
 		}
-		fmt.Fprintf(c.Err, "measuring the %d members of cluster %x for %s\n", len(list.Members), list.ClusterID, measure)
+		fmt.Fprintf(c.Err, "measuring the %d members for %s\n", len(list.Members), measure)
 		ui.WaitsFor(ctx, "the end of the measurement")
 		metrics := etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(tls), Attempt: 3 * time.Second})
 		defer metrics.Close()

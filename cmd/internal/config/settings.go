@@ -21,7 +21,7 @@ var sections = []struct {
 	{"Network", true, networkFlags},
 	{"Repair and archive", true, repairFlags},
 	{"Advanced", true, rareFlags},
-	{"TLS, with a CA key in KMS or with PEM files (docs/identity.md)", true, tlsFlags},
+	{"TLS, with a CA key in KMS or with PEM files", true, tlsFlags},
 }
 
 // Flags returns the flags of c, and sets c to the defaults.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -19,10 +20,10 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 
 var (
 	buildInfo = gauge("build_info", "The version of the daemon, and the Go version that built it. Always 1.", "version", "goversion")
-	inState   = gauge("state", "1 for the daemon's current state, 0 for the others. docs/dev/states.md explains each state.", "state")
+	inState   = gauge("state", "1 for the daemon's current state, 0 for the others. The states are explained in "+docs.Pages+"dev/states.md", "state")
 	entered   = gauge("state_entered_timestamp_seconds", "When the daemon entered its current state.")
 	lastTurn  = gauge("last_turn_timestamp_seconds", "When the last iteration of the daemon's control loop ended.")
-	reports   = gauge("reports", "Number of active reports. Every code has a series, and docs/reports.md explains it.", "code")
+	reports   = gauge("reports", "Number of active reports. Every code has a series, and is explained in "+docs.Reports, "code")
 	busy      = gauge("commands_in_flight", "Number of actions that the daemon is running.")
 
 	ready     = gauge("ready", "1 if /readyz returns 200: this instance's member is a healthy voter that has caught up.")
