@@ -222,6 +222,26 @@ func TestGrammar_ExplainsMistakes(t *testing.T) {
 	}
 }
 
+func TestRestore_TellsSnapshotFromCluster(t *testing.T) {
+	server, _ := withProfiles(t)
+	server.Start()
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("backup", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	wants := func(line, want string) {
+		t.Helper()
+		if _, text := output(t, line); !strings.Contains(text, want) {
+			t.Errorf("%s: got %q, want %q", line, text, want)
+		}
+	}
+	wants("restore prod --cluster", `is named "prod"`)
+	wants("restore prod --cluster backup", `is named "prod"`)
+	wants("restore --cluster backup --at 10m", "cannot be used with a snapshot file")
+	t.Setenv("ETCD_APPLIANCE_STACK", "prod")
+	wants("restore --cluster staging", `is named "prod"`)
+}
+
 func TestGrammar_CompletesParameters(t *testing.T) {
 	for typed, want := range map[string]string{"Load": "\nLoadBalancer=\n", "OnQuorumLoss=": "OnQuorumLoss=wait\n"} {
 		if _, text := output(t, "__complete update prod --set "+typed); !strings.Contains(text, want) {

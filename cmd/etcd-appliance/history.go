@@ -33,7 +33,8 @@ func newHistoryCommand() *cobra.Command {
 		Use:   "history [CLUSTER] {KEY | --prefix PREFIX} [s3://BUCKET/PREFIX]",
 		Short: "show the archived changes to a key or prefix",
 		Long: `Show the time, revision and new value of each change to a key, or to all keys
-with a prefix. Use it to find the time for revert or restore.
+with a prefix. To undo a change, pass its time to revert or restore: they go back
+to just before that time.
 
 The changes come from the archive, so they include those from before a restore,
 and those of a deleted cluster. Times are in UTC.`,
@@ -125,6 +126,8 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, i
 	}
 	if !found {
 		fmt.Fprintf(c.Err, "no changes since %s UTC are archived; choose an earlier time with --since\n", ui.UTC(since))
+	} else if !c.JSON {
+		fmt.Fprintln(c.Err, "To undo a change, pass its time to revert as --at.")
 	}
 	return nil
 }

@@ -23,11 +23,11 @@ func newRevertCommand() *cobra.Command {
 		Use:   "revert [CLUSTER] {--prefix PREFIX | --match PATTERN}... --at TIME [s3://BUCKET/PREFIX]",
 		Short: "revert keys in a running cluster to a point in time",
 		Long: `Undo changes to selected keys, such as an accidental deletion. The keys get the
-values that they had at the time of --at, which the command reads from the
-archive. Other keys are not affected, and nothing restarts. To find the right
-time, use history.
+values that they had just before the time of --at, which the command reads from
+the archive. Other keys are not affected, and nothing restarts. To undo a change,
+pass the time that history shows for it.
 
-Without --yes, the command only shows a preview: + for a key that comes back,  
+Without --yes, the command only shows a preview: + for a key that comes back, ~
 for one that gets its old value, and - for one that is deleted.
 
 Keys that were created after --at are deleted. To keep them, add --no-delete.
