@@ -112,12 +112,14 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 		return "quorum lost during a migration, so no automatic recovery: start the failed members; if they are lost, keep either the old machines or the group: " +
 			"https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/migrate.md#if-the-quorum-is-lost", Remedy{Action: CheckOthers}
 	case next.willAct:
-		return "quorum permanently lost, too many members are terminated: " + who + "; " + next.text, remedy
+		return terminatedText + who + "; " + next.text, remedy
 	case t.quorumTerminated():
-		return "quorum permanently lost, too many members are terminated: " + who + "; " + next.text + "; run etcd-appliance recover", remedy
+		return terminatedText + who + "; " + next.text + "; run etcd-appliance recover", remedy
 	}
 	return "quorum lost: " + who + "; " + next.text + "; start the other members, or run etcd-appliance recover if they are lost", remedy
 }
+
+const terminatedText = "quorum lost: too many members are terminated, so it cannot come back; "
 
 // cutOffText does not name the command recover, because the data of this instance may be far behind.
 const cutOffText = "this instance reaches no quorum, but the other members may have one: " +

@@ -44,7 +44,7 @@ func (p *Play) Perform(ctx context.Context, program []Act, pause time.Duration) 
 	p.mu.Unlock()
 	for n, a := range program {
 		if err := p.performOne(ctx, n, &a); err != nil {
-			return fmt.Errorf("act %d of %d, %s: %w", n+1, len(program), a.Title, err)
+			return fmt.Errorf("step %d of %d, %s: %w", n+1, len(program), a.Title, err)
 		}
 		select {
 		case <-ctx.Done():

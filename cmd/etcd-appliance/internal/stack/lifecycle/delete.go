@@ -116,7 +116,7 @@ func (d *deletion) check(ctx context.Context) error {
 		return nil
 	case d.group.isEmpty(): // only the archive is left to check
 	case d.left.bucket == "":
-		return refuse("take a snapshot, then add --force or --purge: "+docs.Pages+"backups.md#snapshots-without-an-archive", "%s has no archive, so all its data would be lost", k.name)
+		return refuse("take a snapshot, then add --force or --purge: "+docs.Pages+"without-archive.md#snapshots-without-an-archive", "%s has no archive, so all its data would be lost", k.name)
 	case !k.isMonitored():
 		return refuse("check the archive with etcd-appliance archive verify --stack "+k.name+forceHint, "without CloudWatch, the state of the archive is unknown")
 	}
@@ -257,7 +257,7 @@ func archivedSince(a *status.Archive, since time.Time) error {
 	case a.Error != "":
 		return errors.New(a.Error)
 	case a.Complete == nil || a.Complete.Before(since):
-		return errors.New("the archive is behind")
+		return errors.New("the leader has not confirmed that the last writes are archived")
 	}
 	return nil
 }
