@@ -174,7 +174,7 @@ $(S3): cmd/tools/s3/go.mod cmd/tools/s3/go.sum
 # CoreDNS, for the test that connects it to a cluster.
 COREDNS := .cache/coredns/coredns
 .PHONY: coredns
-coredns: $(COREDNS) ## build CoreDNS for the test of docs/integrations.md into .cache/coredns (once)
+coredns: $(COREDNS) ## build CoreDNS for the test of docs/integrations into .cache/coredns (once)
 
 $(COREDNS): cmd/tools/coredns/go.mod cmd/tools/coredns/go.sum cmd/tools/coredns/main.go
 	$(call say,build CoreDNS)
@@ -291,7 +291,7 @@ playground: build machines ## keep the cloud of the machines up until Ctrl-C, to
 	go build $(TAGS) -o bin/playground ./sim/localcloud/machine/playground
 	bin/playground up $(or $(ARCHIVE),.cache/dist/etcd-appliance_*_linux_*.tar.gz)
 
-# The modules of the Node example in docs/clients.md.
+# The modules of docs/examples/app.mjs.
 CLIENTS := .cache/clients/node_modules/.package-lock.json
 .PHONY: clients
 clients: $(CLIENTS) ## install the modules of the Node example into .cache/clients (once; with npm)
@@ -481,8 +481,8 @@ screenshots: ## render docs/status.svg and docs/page.png (needs Chromium)
 bench: $(if $(ARGS),bench-table) ## run bench-table, bench-figures and bench-clients, on an idle machine (as root)
 	$(if $(ARGS),@:,.ci/parts bench-table bench-figures bench-clients)
 
-bench-table: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## measure the daemon beside bare etcd, and write the table of docs/performance.md
-	$(DEV) bench $(or $(ARGS),--rounds 3 --write docs/performance.md)
+bench-table: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## measure the daemon beside bare etcd, and write the table of docs/dev/performance.md
+	$(DEV) bench $(or $(ARGS),--rounds 3 --write docs/dev/performance.md)
 
 # Tests of e2e and client-test, one at a time. Here they fail if they miss a documented duration.
 FIGURES := TestSecure_Running|TestLeadership_Moves|TestSlowDisk|TestDatabase_IsWritable|TestHung|TestMigrate_(In|Out)\b
@@ -494,7 +494,7 @@ bench-clients: ## measure the table of docs/integrations.md, on an idle machine 
 
 # ARGS=Day runs one of them.
 .PHONY: bench-size
-bench-size: build released s3 $(call server,3.7) $(ETCDUTL) ## measure the archive's commands with large data: docs/performance.md
+bench-size: build released s3 $(call server,3.7) $(ETCDUTL) ## measure the archive's commands with large data: docs/dev/performance.md
 	go test $(TAGS) -run '^$$' -bench 'Size_$(ARGS)' -benchtime 1x -timeout 40m ./effects/archive
 
 FOR ?= 5m

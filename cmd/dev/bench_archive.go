@@ -66,13 +66,13 @@ func (b *bench) measureRestore(ctx context.Context, c, baseline *benchCluster) e
 	if err := c.awaitWrite(ctx, all[0].Etcd.ClusterID); err != nil {
 		return err
 	}
-	firstWrite := fmt.Sprintf("first write after a total loss, with %g GiB", gib)
+	firstWrite := fmt.Sprintf("total loss with %g GiB: until the first write", gib)
 	b.add(c, firstWrite, "s", time.Since(begun).Seconds())
 	b.add(baseline, firstWrite, "s", byHand.Seconds())
 	if err := c.until(ctx, func(v *clusterview.View) error { return v.Settled(benchSize) }); err != nil {
 		return err
 	}
-	b.add(c, fmt.Sprintf("restore of a cluster with %g GiB that lost all instances", gib), "s", time.Since(begun).Seconds())
+	b.add(c, fmt.Sprintf("total loss with %g GiB: until all three members are back", gib), "s", time.Since(begun).Seconds())
 	return nil
 }
 

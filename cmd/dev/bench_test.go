@@ -35,7 +35,7 @@ func TestBench_WritesOnlyTheTableOfThePage(t *testing.T) {
 }
 
 func TestBench_FailsIfItMissesDocumentedFigure(t *testing.T) {
-	page, err := os.ReadFile("../../docs/performance.md")
+	page, err := os.ReadFile("../../docs/dev/performance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestBench_RejectsWhatItCannotDoBeforeItMeasures(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s", flags, code, &stderr)
 		}
 	}
-	if err := writeTable("../../docs/performance.md", nil); err != nil {
+	if err := writeTable("../../docs/dev/performance.md", nil); err != nil {
 		t.Error(err)
 	}
 }

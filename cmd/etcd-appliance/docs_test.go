@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +15,9 @@ import (
 var (
 	// mentioned finds etcd-appliance with its arguments in a block or between backticks, up to the end of the simple command.
 	mentioned = regexp.MustCompile("(?:^|[\\s`(])etcd-appliance ([a-z][^`|;&<>\\n]*)")
-	flagName  = regexp.MustCompile(`(?:^|\s)--([a-z][a-z0-9-]*)`)
+	// prose follows the name of the product in a sentence.
+	prose    = regexp.MustCompile(`^(?:itself|manual|command|does|work|and)\b`)
+	flagName = regexp.MustCompile(`(?:^|\s)--([a-z][a-z0-9-]*)`)
 )
 
 // TestDocs_CommandsExist checks what no test runs: the flags of every command that a page mentions.
@@ -23,13 +26,17 @@ func TestDocs_CommandsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	integrations, _ := filepath.Glob("../../docs/integrations/*.md") // the pattern is not malformed
 	found := 0
-	for _, page := range append(pages, "../../README.md") {
+	for _, page := range slices.Concat(pages, integrations, []string{"../../README.md", "../../CHANGELOG.md"}) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range mentioned.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", " "), -1) {
+			if prose.MatchString(m[1]) {
+				continue
+			}
 			found++
 			if err := exists(m[1]); err != "" {
 				t.Errorf("%s: etcd-appliance %s: %s", page, m[1], err)

@@ -28,7 +28,8 @@ func TestDocs_LinksResolve(t *testing.T) {
 	}
 }
 
-// Deployed alert rules and installed programs of earlier releases have these links.
+// Deployed alert rules and installed programs of earlier releases have these links, also in the
+// runbook that their status pages show.
 func TestDocs_ReleasedLinksResolve(t *testing.T) {
 	for link := range strings.FieldsSeq(text(t, "testdata/released_links.txt")) {
 		if err := follow(t, filepath.Join(root, "docs", "README.md"), link); err != nil {
@@ -122,7 +123,8 @@ func follow(t *testing.T, page, link string) error {
 	for _, m := range headings.FindAllStringSubmatch(text(t, target), -1) {
 		anchors = append(anchors, anchor(m[1]))
 	}
-	if !slices.Contains(anchors, fragment) {
+	// A link of a released program to a section that has moved leads to the link to that section.
+	if !slices.Contains(anchors, fragment) && !strings.Contains(text(t, target), `<a id="`+fragment+`"></a>`) {
 		return fmt.Errorf("%s has no heading %q", target, fragment)
 	}
 	return nil

@@ -32,7 +32,7 @@ It takes three steps:
 During an attack, do step 3 immediately, although it locks out your clients
 until they renew. The guide also shows how to create the key and update the
 stack:
-` + docs.Pages + `identity.md#rotate-the-key
+` + docs.Pages + `ca-key.md#rotate-the-key
 
 The command prompts for confirmation. It needs permission to describe and tag
 the group, to describe its instances, and to read both public keys. If this

@@ -15,7 +15,7 @@ func (s *Supervisor) ShedClients(address string) (stop func(), err error) {
 		return nil, err
 	}
 	if stop, err = shed.Start(s.Inspect().PID, s.o.ClientPort, own); err != nil {
-		return nil, fmt.Errorf("%w; see "+docs.Pages+"instance.md#permission-to-shed-clients", err)
+		return nil, fmt.Errorf("%w; see "+docs.Pages+"instance.md#permission-to-disconnect-clients", err)
 	}
 	return stop, nil
 }

@@ -31,7 +31,7 @@ func (w *World) RunUntilApplied(n *Node, o *Order) error {
 	return e.Err
 }
 
-// StartEmpty follows docs/recovery.md#start-an-empty-cluster.
+// StartEmpty follows docs/starting-over.md#start-an-empty-cluster.
 func (w *World) StartEmpty() {
 	w.Trace.Say("", "the operator deletes the claim and the address record")
 	w.startOver(states.RestoreNothing, "A", "TXT")
@@ -40,7 +40,7 @@ func (w *World) StartEmpty() {
 // replica stands for a copy of the archive that lacks nothing.
 const replica = "s3://" + ArchiveBucket
 
-// FailOver follows docs/backups.md#fail-over: new instances find nothing of the cluster but its archive.
+// FailOver follows docs/off-site.md#fail-over: new instances find nothing of the cluster but its archive.
 func (w *World) FailOver() {
 	w.Trace.Say("", "the operator creates the stack again, with RestoreFrom")
 	w.startOver(replica, "A", "TXT", "SRV")

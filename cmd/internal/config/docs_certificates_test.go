@@ -11,16 +11,16 @@ import (
 )
 
 // TestDocsCertificates_CommandsCreateValidCertificates runs the commands of "Use your own CA" in
-// docs/identity.md, and loads the configuration of that section with the certificates.
+// docs/own-ca.md, and loads the configuration of that section with the certificates.
 func TestDocsCertificates_CommandsCreateValidCertificates(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("SKIPPED: openssl is not installed, so the commands of docs/identity.md are not tested")
+		t.Skip("SKIPPED: openssl is not installed, so the commands of docs/own-ca.md are not tested")
 	}
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "identity.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "own-ca.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "\n## Use your own CA\n")
+	section := string(text)
 	dir := t.TempDir()
 	cmd := exec.Command("sh", "-eu", "-c", strings.Join(fenced(section, "sh"), "\n"))
 	cmd.Dir = dir

@@ -244,7 +244,7 @@ func (c *Config) checkCertificates() error {
 func (c *Config) checkCertificate(flag string, files tlsfiles.Files, hint string, uses ...x509.ExtKeyUsage) error {
 	identity, err := tlsfiles.Open(files)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("%s: %w", c.Source(unreadable(flag, files, err)), err), docs.Pages+"identity.md explains what each file contains")
+		return cli.WithHint(fmt.Errorf("%s: %w", c.Source(unreadable(flag, files, err)), err), docs.Pages+"own-ca.md explains what each file contains")
 	}
 	if err := identity.Check(uses...); err != nil {
 		return cli.WithHint(fmt.Errorf("%s: %w", c.Source(flag), err), hint)

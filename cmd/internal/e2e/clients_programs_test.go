@@ -86,7 +86,7 @@ func (c *client) worksAfter(moment time.Time, value string) error {
 	return fmt.Errorf("%s: it still hangs", c.name)
 }
 
-// writeExamples writes the programs of docs/clients.md into a new directory.
+// writeExamples writes the programs in docs/examples into a new directory, with the names of the rig.
 func writeExamples(t *testing.T) (dir string) {
 	t.Helper()
 	rigtest.Etcd(t)
@@ -96,8 +96,8 @@ func writeExamples(t *testing.T) (dir string) {
 	}
 	dir = t.TempDir()
 	err = os.Symlink(modules, filepath.Join(dir, "node_modules"))
-	for section, file := range map[string]string{"Go": "app.go", "Python": "app.py", "Node": "app.mjs"} {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, file), []byte(blocksBelow(readPage(t, "clients.md"), section)[0]), 0o644))
+	for example, file := range map[string]string{"go/main.go": "app.go", "app.py": "app.py", "app.mjs": "app.mjs"} {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, file), []byte(withRigNames(readPage(t, "examples/"+example))), 0o644))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +108,6 @@ func writeExamples(t *testing.T) (dir string) {
 func TestDocs_ExamplesPassLinters(t *testing.T) {
 	t.Parallel()
 	dir := writeExamples(t)
-	mustRun(t, "", "go", "vet", "-tags", "grpcnotrace", dir+"/app.go")
 	mustRun(t, "", "/usr/bin/python3", "-m", "flake8", "--max-line-length", "120", dir+"/app.py",
 		"testdata/moto_stack.py", checkout+"/sim/localcloud/testdata/moto_asg.py")
 	mustRun(t, "", "/usr/bin/python3", "-m", "mypy", "--strict", "--ignore-missing-imports", "--cache-dir", dir, dir+"/app.py")

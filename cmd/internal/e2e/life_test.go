@@ -117,7 +117,7 @@ func form(ctx context.Context, t *testing.T) *life {
 	o := defaultStack(t)
 	o.EtcdVersion, o.Look = "3.6", 250*time.Millisecond
 	o.Args = []string{"--dns-ttl=" + lifeTTL.String(), "--dns-propagation=" + lifePropagation.String(), certificatePort}
-	o.EtcdArgs = regexp.MustCompile(`--etcd-arg=(\S+)`).FindStringSubmatch(readPage(t, "integrations.md"))[1:] // what Kubernetes wants
+	o.EtcdArgs = regexp.MustCompile(`--etcd-arg=(\S+)`).FindStringSubmatch(readPage(t, "integrations/kubernetes.md"))[1:] // what Kubernetes wants
 	needsRoot(t, "kube-apiserver", "kube-controller-manager", "openssl", "node")
 	examples := buildExamples(t)
 	r := rigtest.Open(ctx, t, o)
@@ -205,10 +205,10 @@ func (l *life) upgrade() {
 	neverHalted(l.t, l.Rig)
 }
 
-// rekey follows "Rotate the key" in docs/identity.md.
+// rekey follows "Rotate the key" in docs/ca-key.md.
 func (l *life) rekey() {
 	defer l.stopsInOrder()()
-	steps, m := stepsFor(l.t, "identity.md", 3), l.login(l.Latest().InService()[0])
+	steps, m := stepsFor(l.t, "ca-key.md", 3), l.login(l.Latest().InService()[0])
 	old, err := l.ClientTLS(l.ctx, "root")
 	l.must(err)
 	m.run("export ROLE=operator key=" + l.nextKey) // the page asks for credentials that may set tags
@@ -228,7 +228,7 @@ func (l *life) rekey() {
 	l.must(oneDownAtATime(l.Decisions()))
 }
 
-// revert follows "Revert keys" in docs/recovery.md, for the keys that were written first and for a
+// revert follows "Revert keys" in docs/restoring.md, for the keys that were written first and for a
 // namespace of Kubernetes.
 func (l *life) revert() {
 	l.defineWidgets()
@@ -243,23 +243,23 @@ func (l *life) revert() {
 	l.must(l.Archived(l.ctx))
 
 	m := l.login(l.Latest().InService()[0])
-	block := exampleTime.ReplaceAllString(blocksBelow(readPage(l.t, "recovery.md"), "Revert keys")[0], at)
+	block := exampleTime.ReplaceAllString(blocksOf(readPage(l.t, "restoring.md"))[0], at)
 	m.run(strings.ReplaceAll(block, "/app/", prefix))
 	if stray := l.run("etcdctl get " + prefix + "-stray"); stray != "" {
 		l.t.Errorf("a key that was created after %s is left: %s", at, stray)
 	}
 
 	stopControllers()
-	l.t.Log(m.run(exampleTime.ReplaceAllString(stepsFor(l.t, "recovery.md", 1)[0], at)))
+	l.t.Log(m.run(exampleTime.ReplaceAllString(stepsFor(l.t, "integrations/kubernetes.md", 1)[0], at)))
 	defer l.startControllers()()
 	shop.awaitGarbageCollector()
 	shop.isBack()
 	l.must(other.isGone())
 }
 
-// restore follows "Restore" in docs/recovery.md: it goes back to a moment, and undoes that.
+// restore follows "Restore the cluster" in docs/restoring.md: it goes back to a moment, and undoes that.
 func (l *life) restore() {
-	steps, m, old := stepsFor(l.t, "recovery.md", 2), l.login(l.Latest().InService()[0]), l.cluster
+	steps, m, old := stepsFor(l.t, "restoring.md", 2), l.login(l.Latest().InService()[0]), l.cluster
 	restores := regexp.MustCompile(`Restore +revision (\d+)`)
 	at, before := l.moment()
 	after := l.ledger.newest()
@@ -272,14 +272,14 @@ func (l *life) restore() {
 	l.replaced(m.run(strings.Replace(steps[1], "58bb4e6c5069249f", fmt.Sprintf("%016x", old), 1)), restores, after)
 }
 
-// recover follows "Permanent quorum loss" in docs/recovery.md, on a follower.
+// recover follows "Recover by hand" in docs/lost-instances.md, on a follower.
 func (l *life) recover() {
 	survivor, _ := l.Latest().Follower()
 	m, before := l.login(survivor), l.ledger.newest()
 	l.must(l.Archived(l.ctx))
 	lost := othersThan(l.Latest(), survivor.ID)
 	destroy(l.ctx, l.t, l.Rig, lost...)
-	l.replaced(m.run(stepsFor(l.t, "recovery.md", 1)[0]), upTo, before)
+	l.replaced(m.run(stepsFor(l.t, "lost-instances.md", 1)[0]), upTo, before)
 }
 
 func (l *life) loseEverything() {

@@ -37,7 +37,7 @@ type neighbour struct {
 
 	needsRefusal bool // the program survives a total loss only if connections are refused: see killServers
 
-	examples map[string]string // commands of the programs of docs/clients.md
+	examples map[string]string // commands of the programs in docs/examples
 	clients  []*client
 }
 
@@ -126,7 +126,7 @@ var admittedRole = regexp.MustCompile(`--role arn:\S+:role/(\S+)`)
 // follow runs the first two blocks of a recipe: one as the operator, and one as the application.
 func (n *neighbour) follow(section string) {
 	n.t.Helper()
-	blocks := blocksBelow(readPage(n.t, "integrations.md"), section)
+	blocks := blocksOf(readPage(n.t, "integrations/"+strings.ToLower(section)+".md"))
 	for i := range blocks {
 		blocks[i] = strings.NewReplacer("/etc/", n.dir+"/", " --install", " --install --unit-dir "+n.dir+"/systemd/system").Replace(blocks[i])
 	}

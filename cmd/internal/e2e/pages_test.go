@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -38,10 +37,7 @@ func TestDocs_NamesBecomeThoseOfRig(t *testing.T) {
 	}
 }
 
-// developerPages have only commands that develop this project. CI runs those.
-var developerPages = []string{"performance.md"}
-
-// userPages returns the pages for users and the README. recovery.md comes after the others: it deletes the DNS records, which the leader
+// userPages returns the pages for users and the README. starting-over.md comes after the others: it deletes the DNS records, which the leader
 // writes again within a minute.
 func userPages(t *testing.T) []string {
 	t.Helper()
@@ -49,10 +45,9 @@ func userPages(t *testing.T) []string {
 	if err != nil || len(pages) < 10 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
-	const last = "recovery.md"
-	pages = slices.DeleteFunc(pages, func(page string) bool {
-		return filepath.Base(page) == last || slices.Contains(developerPages, filepath.Base(page))
-	})
+	integrations, _ := filepath.Glob(filepath.Join(checkout, "docs", "integrations", "*.md")) // the pattern is not malformed
+	const last = "starting-over.md"
+	pages = slices.DeleteFunc(append(pages, integrations...), func(page string) bool { return filepath.Base(page) == last })
 	return append(pages, filepath.Join(checkout, "docs", last), filepath.Join(checkout, "README.md"))
 }
 
@@ -90,12 +85,10 @@ func readPage(t *testing.T, name string) string {
 	return string(text)
 }
 
-// blocksBelow returns the fenced blocks in a section of a page, with the names of the rig and
-// without the indentation of a list.
-func blocksBelow(page, heading string) (blocks []string) {
-	_, section, _ := strings.Cut(page, fmt.Sprintf("\n## %s\n", heading))
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, m := range fencedBlock.FindAllStringSubmatch(section, -1) {
+// blocksOf returns the fenced blocks of a page, with the names of the rig and without the indentation
+// of a list.
+func blocksOf(page string) (blocks []string) {
+	for _, m := range fencedBlock.FindAllStringSubmatch(page, -1) {
 		blocks = append(blocks, withRigNames(strings.ReplaceAll("\n"+m[3], "\n"+m[1], "\n")))
 	}
 	return blocks
@@ -120,8 +113,9 @@ var testName = regexp.MustCompile(`\bTest\w+`)
 func TestDocs_NameTestsThatExist(t *testing.T) {
 	ours, _ := filepath.Glob("*_test.go")
 	dev, _ := filepath.Glob(checkout + "/cmd/dev/*_test.go")
+	machines, _ := filepath.Glob(checkout + "/sim/localcloud/machine/*_test.go")
 	var tests strings.Builder
-	for _, file := range append(ours, dev...) {
+	for _, file := range slices.Concat(ours, dev, machines) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -109,7 +109,7 @@ func TestDocs_SurvivesLostRegion(t *testing.T) {
 	old.put(0, 100)
 	old.etcdctl("put", role, "app")
 	old.archived()
-	steps := stepsFor(t, "backups.md", 5)
+	steps := stepsFor(t, "off-site.md", 5)
 	for _, step := range steps[:3] {
 		old.follow(step)
 	}

@@ -18,7 +18,7 @@ var (
 	markup = regexp.MustCompile("[\\\\`<*_\\[~$]|(?m:^[#>])")
 )
 
-var manualPage = `(?:` + regexp.QuoteMeta(docs.Pages) + `|docs/)([\w/-]+\.md)(?:#[\w-]+)?`
+var manualPage = `(?:` + regexp.QuoteMeta(docs.Pages) + `|docs/)([\w/-]+\.md)(#[\w-]+)?`
 
 // Text returns plain text as Markdown. Flags, variables, paths and URLs become code, and the path of
 // a page of the manual becomes a link. Text in backticks is code already.
@@ -30,7 +30,7 @@ func Text(plain string) (markdown string) {
 		markdown += escape(plain[end : at[1]-len(word)])
 		end = at[1]
 		if page := isPage.FindStringSubmatch(word); page != nil {
-			markdown += "[" + escape(page[1]) + "](../" + page[1] + ")"
+			markdown += "[" + escape(page[1]) + "](../" + page[1] + page[2] + ")"
 		} else {
 			markdown += Code(strings.Trim(word, "`"))
 		}

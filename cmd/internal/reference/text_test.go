@@ -13,8 +13,8 @@ func TestText_RendersAsWritten(t *testing.T) {
 		"--at 90m, or --set=A (default: AWS_REGION)": "`--at` 90m, or `--set=A` (default: `AWS_REGION`)",
 		"in /var/lib or s3://a_b/c. Use and/or":      "in `/var/lib` or `s3://a_b/c`. Use and/or",
 		"`a_b --c` and ETCD_* and a ` sign":          "`a_b --c` and `ETCD_*` and a \\` sign",
-		"See docs/dev/states.md#running.":            "See [dev/states.md](../dev/states.md).",
-		"See " + docs.Reports + "#data_kept":         "See [reports.md](../reports.md)",
+		"See docs/dev/states.md#running.":            "See [dev/states.md](../dev/states.md#running).",
+		"See " + docs.Reports + "#data_kept":         "See [reports.md](../reports.md#data_kept)",
 	} {
 		if got := Text(plain); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", plain, got, want)

@@ -22,9 +22,9 @@ import (
 // user is a new user, who knows the cluster only from the program's output.
 type user struct{ *laptop }
 
-// TestManual does the tasks of the manual that the walk lacks, from a laptop without a route, etcdctl
-// or the AWS CLI.
-func TestManual(t *testing.T) {
+// TestTasks does the tasks that the walk and the manual's pages lack, with their mistakes, from a laptop
+// without a route, etcdctl or the AWS CLI.
+func TestTasks(t *testing.T) {
 	if !alone(t) { // it publishes an image for all stacks
 		return
 	}
@@ -72,7 +72,7 @@ func (u user) awaits(t *testing.T, pattern string) (members []listedMember, reme
 				Remedy       struct{ Text string }
 			}
 		}
-		out, _ := u.command(t.Context(), "status", "shop", "--json").Output() // its exit code is the health
+		out, _ := u.command(t.Context(), "status", u.name, "--json").Output() // its exit code is the health
 		_ = json.Unmarshal(out, &status)
 		v := status.Verdict
 		if regexp.MustCompile(pattern).MatchString(v.Title + ". " + v.Cause + " " + v.Remedy.Text) {

@@ -29,7 +29,7 @@ type printer struct {
 // garbageCollectorWarning also applies to an atomic revert: the collector remembers the UIDs of
 // deleted owners, and does not look them up again.
 const garbageCollectorWarning = "unless kube-controller-manager is stopped during the revert, its garbage collector " +
-	"deletes Kubernetes objects again: " + docs.Pages + "recovery.md#bring-back-a-kubernetes-namespace"
+	"deletes Kubernetes objects again: " + docs.Pages + "integrations/kubernetes.md#bring-back-a-kubernetes-namespace"
 
 func (p *printer) Warn(text string) { fmt.Fprintln(p.errOut, "warning:", text) }
 

@@ -166,7 +166,7 @@ func (s *Seen) health() Check {
 func (s *Seen) alarms() Check {
 	for i := range s.Members {
 		if m := &s.Members[i]; m.Alarm != "" {
-			return fail("alarms", "remove the cause, then run etcdctl alarm disarm: "+docs.Pages+"operations.md#alarms-of-etcd", "member %s has raised an alarm: %s", m.Key(), m.Alarm)
+			return fail("alarms", "remove the cause, then run etcdctl alarm disarm: "+docs.Pages+"database.md#alarms-of-etcd", "member %s has raised an alarm: %s", m.Key(), m.Alarm)
 		}
 	}
 	return pass("alarms", "none")
@@ -257,7 +257,7 @@ func (s *Seen) path() ([]states.UpgradeStep, Check) {
 	case !low.Known():
 		return path, fail(what, "name healthy members with --endpoints", "no member reports its version")
 	case s.To.Less(low):
-		return path, fail(what, "see "+docs.Pages+"upgrading.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, s.To)
+		return path, fail(what, "see "+docs.Pages+"versions.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, s.To)
 	case low == s.To:
 		return path, pass(what, "every member runs etcd %s", low)
 	case len(path) == 0:
@@ -400,7 +400,7 @@ func (s *Seen) v3(step *states.UpgradeStep) Check {
 }
 
 func (s *Seen) v2() Check {
-	const fix = "find and delete them with the tools of etcd 3.5: " + docs.Pages + "upgrading.md#data-of-the-v2-store"
+	const fix = "find and delete them with the tools of etcd 3.5: " + docs.Pages + "versions.md#data-of-the-v2-store"
 	for i := range s.Members {
 		if m := &s.Members[i]; m.V2Keys == states.Yes {
 			return fail("v2 data", fix, "member %s has keys in the v2 store, and etcd 3.6 does not start with them", m.Key())
@@ -414,7 +414,7 @@ func (s *Seen) v2() Check {
 	case !slices.ContainsFunc(s.Members, func(m Member) bool { return m.V2Keys != states.No }):
 		return pass("v2 data", "the v2 API of every member lists no keys")
 	}
-	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"upgrading.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(s.V2Err, datadir.ErrNoSnapshot))
+	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"versions.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(s.V2Err, datadir.ErrNoSnapshot))
 }
 
 func (s *Seen) locks() []Check {

@@ -26,7 +26,7 @@ func (f *Flags) Rekey(ctx context.Context, call *command.Call, newKey string, cl
 	case err != nil:
 		return err
 	case newKey == "":
-		return cli.UsageError(cli.WithHint(errors.New("no new key specified"), "specify it with --new-key; to create one, see "+docs.Pages+"identity.md"))
+		return cli.UsageError(cli.WithHint(errors.New("no new key specified"), "specify it with --new-key; to create one, see "+docs.Pages+"ca-key.md#create-the-key"))
 	case !c.HasAuthority():
 		return cli.UsageError(cli.WithHint(errors.New("no current key specified"),
 			"specify it with --authority-key; to encrypt a cluster that has none, use etcd-appliance secure"))

@@ -253,7 +253,7 @@ func (c *creation) planZone(ctx context.Context) error {
 	if err != nil || c.dropsClaim || p["ArchiveBucket"]+p["RestoreFrom"]+p["ActiveRegions"] != "" {
 		return err
 	}
-	return refuse("name its archive with --set ArchiveBucket=BUCKET and its key with --set AuthorityKeyArn=ARN, or see "+docs.Pages+"recovery.md#start-an-empty-cluster",
+	return refuse("name its archive with --set ArchiveBucket=BUCKET and its key with --set AuthorityKeyArn=ARN, or see "+docs.Pages+"starting-over.md#start-an-empty-cluster",
 		"a cluster named %s has run in the hosted zone %s before, and the location of its archive is unknown", p["StackVersion"], p["HostedZone"])
 }
 
@@ -359,7 +359,7 @@ func (c *creation) describePlan() {
 		c.Show("Replaces", "the KMS alias %s with an alias that the stack owns, for the same key", c.alias)
 	}
 	isPublic := slices.ContainsFunc(c.subnets, func(s ec2types.Subnet) bool { return aws.ToBool(s.MapPublicIpOnLaunch) })
-	c.Show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: "+docs.Pages+"lifecycle.md#cost", monthlyCost(p, &c.instance, isPublic))
+	c.Show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: "+docs.Pages+"guarantees.md#cost", monthlyCost(p, &c.instance, isPublic))
 	c.showFindings(&c.findings)
 }
 
@@ -374,7 +374,7 @@ func (p parameters) recovery() string {
 	return "automatic: starts within a minute if most instances are terminated, or after five minutes if they fail EC2's status checks"
 }
 
-// monthlyCost estimates USD from the list prices in docs/lifecycle.md#cost. It scales the price of
+// monthlyCost estimates USD from the list prices in docs/guarantees.md#cost. It scales the price of
 // m6i.large, 0.096 an hour, by vCPUs and memory.
 func monthlyCost(p parameters, t *instanceType, hasPublicAddress bool) float64 {
 	const hours, rootVolume, services = 730, 8, 8.4

@@ -141,7 +141,7 @@ func (f *findings) checkSetting(name, setting, value string, p parameters) error
 	case fixedSettings[setting] != "" && !isStackDefault(setting, value):
 		return f.object("leave it out", "%s cannot be %q in a stack: %s", name, value, fixedSettings[setting])
 	case slices.Contains(certificateSettings, setting) && value != "" && p["Tls"] == "on":
-		return f.object("certificate files need a stack with Tls=off: "+docs.Pages+"identity.md#in-the-stack", "%s conflicts with the certificates from the stack's CA key", name)
+		return f.object("certificate files need a stack with Tls=off: "+docs.Pages+"own-ca.md#in-the-stack", "%s conflicts with the certificates from the stack's CA key", name)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (p parameters) volume() (gib int, s speed) {
 	return number("VolumeSize"), speed{max(number("VolumeIops"), includedSpeed.iops), max(number("VolumeThroughput"), includedSpeed.mibps)}
 }
 
-// volumeCost returns the USD a month of one data volume, from the list prices in docs/lifecycle.md#cost.
+// volumeCost returns the USD a month of one data volume, from the list prices in docs/guarantees.md#cost.
 func (p parameters) volumeCost() float64 {
 	gib, s := p.volume()
 	return 0.08*float64(gib) + 0.005*float64(s.iops-includedSpeed.iops) + 0.04*float64(s.mibps-includedSpeed.mibps)
@@ -56,9 +56,9 @@ func (f *findings) checkVolume(p parameters, t *instanceType) error {
 		return refuse(fmt.Sprintf("use --volume-iops %d or more, or --volume-throughput %d or less", 4*s.mibps, s.iops/4),
 			"a gp3 volume with %d IOPS cannot have %d MiB/s", s.iops, s.mibps)
 	case s.paysAbove(t.peak):
-		return f.object("choose a larger --instance-type, or a slower volume: "+docs.Pages+"group.md#sizing", "%s can use at most %s of a volume with %s", t.name, t.peak, s)
+		return f.object("choose a larger --instance-type, or a slower volume: "+docs.Pages+"sizing.md", "%s can use at most %s of a volume with %s", t.name, t.peak, s)
 	case s.paysAbove(t.sustained):
-		f.warn("%s sustains %s, and uses more of the volume only in bursts: "+docs.Pages+"group.md#sizing", t.name, t.sustained)
+		f.warn("%s sustains %s, and uses more of the volume only in bursts: "+docs.Pages+"sizing.md", t.name, t.sustained)
 	}
 	return nil
 }

@@ -168,7 +168,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "(arn:.+:key/.+)?"
-    Description: ARN of an existing CA key, after a key rotation or from a deleted stack. See docs/identity.md
+    Description: ARN of an existing CA key, after a key rotation or from a deleted stack. See docs/ca-key.md
   OperatorRole:
     Type: String
     Default: ""

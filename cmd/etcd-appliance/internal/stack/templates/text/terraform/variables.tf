@@ -127,7 +127,7 @@ variable "volume_throughput" {
 variable "kms_key_arn" {
   type        = string
   default     = null
-  description = "KMS key for the data volume. If null, the account's default key for EBS. Its policy must let the role AWSServiceRoleForAutoScaling use the key, or no instance starts: docs/install.md#the-data-volume"
+  description = "KMS key for the data volume. If null, the account's default key for EBS. Its policy must let the role AWSServiceRoleForAutoScaling use the key, or no instance starts: docs/instance.md#the-data-volume"
 }
 
 variable "replace_unhealthy_after" {
@@ -203,7 +203,7 @@ variable "authority_key_arn" {
   type        = string
   default     = ""
   nullable    = false
-  description = "Existing CA key, after a rotation or from a destroyed cluster. The module manages its policy. See docs/identity.md"
+  description = "Existing CA key, after a rotation or from a destroyed cluster. The module manages its policy. See docs/ca-key.md"
 }
 
 variable "operator_role" {
