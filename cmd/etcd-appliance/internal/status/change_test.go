@@ -163,7 +163,14 @@ func TestRemote_TellsWorkFromTrouble(t *testing.T) {
 			o := s.sentAgo("i-b", time.Second)
 			o.Process.Running, o.Cluster.Local = states.No, states.Local{Answers: states.No}
 		}, Warn, false, `^Degraded. 2 of 3`},
-		"EC2 knows it first":                  {func(s *scene) { s.cloud.Group.instance("i-a").State.Is = states.InstanceTerminated }, Warn, false, `^Degraded. 2 of 3.*i-a [^\n]*TERMINATED`},
+		"EC2 knows it first": {func(s *scene) { s.cloud.Group.instance("i-a").State.Is = states.InstanceTerminated }, Warn, false, `^Degraded. 2 of 3.*i-a [^\n]*TERMINATED`},
+		"EC2 knows first that the quorum is lost": {func(s *scene) {
+			for _, id := range []string{"i-b", "i-c"} {
+				s.terminate(id)
+				s.cloud.Group.instance(id).State.Is = states.InstanceTerminated
+			}
+			s.launch("i-d", Launching, time.Second)
+		}, Bad, false, `^Quorum lost. Clients cannot write, because too many members are terminated.*#quorum_lost\n\n`},
 		"the leader and a follower have died": {(*scene).loseQuorum, Bad, false, `^Cluster unreachable.*seen from i-b.*i-a [^\n]*unknown.*i-b [^\n]*NO QUORUM.*i-c [^\n]*unknown`},
 		"only that member is cut off": {func(s *scene) {
 			s.loseQuorum()

@@ -71,6 +71,8 @@ func (v *Survey) availability(voters int) (verdict Verdict, affected bool) {
 		return Verdict{Grade: Bad, Title: "Restoring", Cause: "Clients cannot write until " + c.Restorer + " has restored the cluster."}, true
 	case isGrave:
 		return reported(Bad, grave), true
+	case !lost && v.hasTerminatedMajority():
+		return reported(Bad, states.Report{Code: states.QuorumLost, Text: "clients cannot write, because too many members are terminated: do not terminate another"}), true
 	case lost, c.Unserved != nil:
 		return v.outage(&c), true
 	case alarm.report != "":
@@ -84,6 +86,21 @@ func (v *Survey) availability(voters int) (verdict Verdict, affected bool) {
 		return reported(Warn, states.Report{Code: states.MemberIsolated, Text: "the cluster serves clients, but the member of this instance cannot"}), true
 	}
 	return Verdict{}, false
+}
+
+// hasTerminatedMajority reports whether EC2 shows a lost quorum, which it does before any daemon. Of
+// two voters, one may have left in order since their last status.
+func (v *Survey) hasTerminatedMajority() bool {
+	voters, left := 0, 0
+	for i := range v.Members {
+		if m := &v.Members[i]; m.Role != Learner {
+			voters++
+			if !m.Ended {
+				left++
+			}
+		}
+	}
+	return voters > 2 && left < states.Quorum(voters)
 }
 
 // report returns the first report with one of the codes, in their order.

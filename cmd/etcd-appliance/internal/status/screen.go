@@ -36,7 +36,8 @@ func (v *Survey) Screen(now time.Time) string {
 	if code := v.Verdict.Report; code != "" {
 		line("What to do: %s#%s", docs.Reports, code)
 	}
-	if c := v.Change; c != nil && c.Kind != Restore && !v.IsWorking() {
+	// Without a quorum, no member joins or leaves.
+	if c := v.Change; c != nil && c.Kind != Restore && !v.IsWorking() && v.Verdict.Report != states.QuorumLost {
 		line("In progress: %s. %s", c.title(), c.Progress)
 	}
 	for _, notice := range v.Notices {
