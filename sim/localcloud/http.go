@@ -1,12 +1,15 @@
 package localcloud
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"reflect"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/aws/smithy-go"
 
@@ -16,6 +19,16 @@ import (
 // scope matches the caller, the region and the service in a SigV4 header
 // (https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_sigv-authentication-methods.html).
 var scope = regexp.MustCompile(`Credential=([^/]+)/[0-9]{8}/([^/]+)/([^/]+)/aws4_request`)
+
+// presigned returns the credential of a presigned URL as a header has it; empty if the URL has expired.
+func presigned(query url.Values, now time.Time) string {
+	signed, err := time.Parse("20060102T150405Z", query.Get("X-Amz-Date"))
+	life, lifeErr := time.ParseDuration(query.Get("X-Amz-Expires") + "s")
+	if err != nil || lifeErr != nil || now.After(signed.Add(life)) {
+		return ""
+	}
+	return "Credential=" + query.Get("X-Amz-Credential")
+}
 
 // Handler serves the API of all services, for a listener of the caller.
 func (s *Server) Handler() http.Handler {
@@ -36,7 +49,7 @@ func (s *Server) Handler() http.Handler {
 		},
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		found := scope.FindStringSubmatch(r.Header.Get("Authorization"))
+		found := scope.FindStringSubmatch(cmp.Or(r.Header.Get("Authorization"), presigned(r.URL.Query(), time.Now())))
 		if found == nil || services[found[3]] == nil {
 			http.Error(w, "the request is not signed for a service of the local cloud", http.StatusForbidden)
 			return
