@@ -45,7 +45,7 @@ var instructions = map[Action]string{
 	FreeSpace:     "Free space, or raise the limit.",
 	StartMembers:  "Start the other members, and do not terminate an instance.",
 	CheckOthers:   "Check the other instances with `etcd-appliance status`. Only if no member serves, run `etcd-appliance recover`.",
-	Recover:       "Start the other members if you can. Otherwise run `etcd-appliance recover` on INSTANCE.",
+	Recover:       "If the other members are only stopped, start them. If they are lost, run `etcd-appliance recover` on INSTANCE.",
 	RestoreLatest: "If no member's data can be repaired, run `etcd-appliance restore --cluster` on INSTANCE.",
 	RestoreBackup: "Run `etcd-appliance snapshot restore FILE` on INSTANCE. Without a backup, start an empty cluster.",
 	Approve:       "Inspect the restored data, and approve it with `etcd-appliance restore --cluster` on INSTANCE.",

@@ -196,7 +196,7 @@ func (r *recovery) compare(ctx context.Context, list []remnant) (string, error) 
 		}
 	}
 	if len(names) < 2 {
-		return "nothing: no other member responds", nil
+		return "nothing, because only one member is left", nil
 	}
 	revision, err := effects.CompareData(ctx, names, func(ctx context.Context, name string, revision int64) (effects.EtcdData, error) {
 		m := &list[slices.IndexFunc(list, func(m remnant) bool { return m.ID == name })]

@@ -80,8 +80,8 @@ of earlier runs. To remove an application, use dismiss.`,
 	flags.BoolVar(&f.ReadOnly, "read-only", false, "let the application read its keys, but not write them")
 	config.AddSetting(flags, "role", &f.Role, "", config.Optional(access.ParseRole)).Usage = "`ARN` of the application's IAM role, which then requests its own certificates"
 	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
-	flags.IntVar(&f.days, "days", 90, "`number` of days for which a certificate is valid (default: 90, or 30 with --role)")
-	config.DurationVar(flags, &f.Life, "valid-for", 0, "how long a certificate is valid, such as 10m to test the renewal (default: --days)")
+	flags.IntVar(&f.days, "days", 90, "`number` of days for which a certificate is valid (default: 90; with --role, as last time or 30)")
+	config.DurationVar(flags, &f.Life, "valid-for", 0, "how long a certificate is valid, such as 10m to test the renewal; with --role it lasts until you change it (default: --days)")
 	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate, for clients of etcd's JSON gateway such as Patroni")
 	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also give the user a new random password, which is printed once")
 	flags.BytesBase64Var(&f.PasswordHash, "password-hash", nil, "the password that another machine has chosen")

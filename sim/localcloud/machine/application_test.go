@@ -33,7 +33,7 @@ func TestApplication(t *testing.T) {
 	a.caller = "admin@ravi"
 	a.types(t, "", 0, "apps is ready", "create apps --yes --env ETCD_APPLIANCE_DNS_TTL=2s --env ETCD_APPLIANCE_DNS_PROPAGATION=0s --release "+release)
 	defer a.types(t, "", 0, "purged", "delete apps --purge --yes")
-	a.host = launchHost(t, "web")
+	a.host = launchHost(t, "web", "curl -fsS "+machine.ArchiveURL+" | tar -xz --strip-components=1 --keep-directory-symlink -C /")
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -47,10 +47,10 @@ func TestApplication(t *testing.T) {
 	}
 }
 
-// launchHost boots a machine with a role, and installs the release on it.
-func launchHost(t *testing.T, role string) *machine.Machine {
+// launchHost boots a machine with a role, and runs a command on it that installs the program.
+func launchHost(t *testing.T, role, install string) *machine.Machine {
 	t.Helper()
-	script := "#!/bin/sh\ncurl -fsS " + machine.ArchiveURL + " | tar -xz --strip-components=1 --keep-directory-symlink -C / && touch /run/installed\n"
+	script := "#!/bin/sh\n" + install + " && touch /run/installed\n"
 	template, err := ec2.NewFromConfig(cloud.AWS(region)).CreateLaunchTemplate(t.Context(), &ec2.CreateLaunchTemplateInput{
 		LaunchTemplateName: &role, LaunchTemplateData: &ec2types.RequestLaunchTemplateData{UserData: aws.String(base64.StdEncoding.EncodeToString([]byte(script)))},
 	})

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +48,7 @@ var preparations = map[string]func(*reader, *testing.T){
 			r.types(t, "", 0, "OK", "etcdctl --stack prod --yes put "+pair)
 		}
 	},
-	"on a new host": func(r *reader, t *testing.T) { r.app = launchHost(t, "app") },
+	"on a new host": (*reader).installs,
 	"after a mistake": func(r *reader, t *testing.T) {
 		r.types(t, "", 0, "\n2\n", "etcdctl --stack prod --yes del --prefix /app/users/")
 	},
@@ -178,6 +179,20 @@ func (r *reader) enters(t *testing.T, step transcript.Step, line string) (screen
 	shell.Stdin = strings.NewReader(step.Input())
 	out, err := shell.CombinedOutput()
 	return step.Screen(string(out)), err != nil
+}
+
+// installs follows the two blocks that put the program on the application's host. They show no output,
+// because the link is too long for a page.
+func (r *reader) installs(t *testing.T) {
+	blocks := regexp.MustCompile("(?m)^```sh TestManual\n(.*)\n").FindAllStringSubmatch(readPage(t, manual+"clients.md"), -1)
+	if len(blocks) != 2 {
+		t.Fatalf("clients.md has %d blocks for the installation, want 2", len(blocks))
+	}
+	link, failed := r.enters(t, transcript.Step{Prompt: "$"}, blocks[0][1])
+	if failed || len(link) != 1 {
+		t.Fatalf("%s: %q", blocks[0][1], link)
+	}
+	r.app = launchHost(t, "app", strings.Replace(blocks[1][1], "LINK", link[0], 1))
 }
 
 // loses terminates members without letting them leave the cluster.

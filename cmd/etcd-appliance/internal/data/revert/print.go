@@ -98,6 +98,9 @@ func (p *printer) finish(r operation.RevertResult, err error) error {
 	case all > 0:
 		fmt.Fprintf(p.out, "%s to revert to revision %d (%d to restore, %d to delete, %d skipped)\nnothing was changed: to apply this plan, run the command again with --yes %s\n",
 			keys, r.Source, r.Restored, r.Deleted, r.Skipped, p.samePlan(r.Revision))
+		if r.Deleted > 0 {
+			fmt.Fprintln(p.out, "that deletes the newer keys, which are marked with -; to keep them, also add --no-delete")
+		}
 	case r.Skipped > 0:
 		fmt.Fprintf(p.out, "nothing to revert: %d skipped\n", r.Skipped)
 	case p.request.KeepAfter > 0:

@@ -26,6 +26,7 @@ func TestRevert_SaysWhatHappenedAndHowToContinue(t *testing.T) {
 		{result{Source: 5}, nil, "nothing to revert: the keys are as they were at revision 5"},
 		{result{Skipped: 2}, nil, "nothing to revert: 2 skipped"},
 		{result{Revision: 9, Restored: 2, Deleted: 1}, nil, "(2 to restore, 1 to delete, 0 skipped)\nnothing was changed: to apply this plan, run the command again with --yes " + samePlan},
+		{result{Deleted: 1}, nil, "to keep them, also add --no-delete"},
 		{result{Applied: true, Restored: 2, Deleted: 1}, nil, "reverted 3 keys (2 restored, 1 deleted, 0 skipped)"},
 		{result{Applied: true, Already: 3}, nil, "reverted 0 keys (0 restored, 0 deleted, 0 skipped, 3 already reverted)"},
 		{result{Applied: true, Restored: 2, Failed: 1}, operation.ErrRevertIncomplete, "reverted 2 of 3 keys"},
