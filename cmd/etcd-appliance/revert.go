@@ -69,9 +69,7 @@ finished revert with a relative time, such as --at 10m, starts a new revert.`,
 			return err
 		}
 		defer etcd.Close()
-		if len(c.Args) > 0 || c.Flag("endpoints") != "" || r.Target.Cluster != "" { // the two may not belong together
-			c.Note("%s, and the archive in %s", etcd, cluster.ArchiveURL(store))
-		}
+		c.Note("%s, and the archive in %s", etcd, cluster.ArchiveURL(store))
 		r.Target.Time, r.At, r.Apply = at.Time, at.String(), r.Apply && !c.DryRun
 		return revert.Run(ctx, c.Terminal, etcd, store, e.Dir, r)
 	})
