@@ -341,6 +341,42 @@ func TestWriter_NewLeaderNeedsProofOfTheLastRevision(t *testing.T) {
 	}
 }
 
+// Clients can write the same value at the same revision on both sides of a fork. Once the cluster has
+// compacted, that key does not show that it has the rest of the last archived transaction.
+func TestWriter_NewLeaderNeedsProofOfTheWholeLastTransaction(t *testing.T) {
+	exclusive := func(c *Config) { c.Exclusive = true }
+	for name, c := range map[string]struct {
+		written  []string
+		isForked bool
+	}{
+		"the cluster has all of it":    {[]string{"shared", "order"}, false},
+		"the cluster has only one key": {[]string{"shared"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(a *bench) {
+				b := a.twin()
+				a.archived(exclusive)
+				a.etcd.put("1", "shared", "order")
+				old, _ := a.archived(exclusive)
+				b.etcd.put("1", c.written...)
+				for range 10 {
+					b.etcd.put("2", "k")
+				}
+				b.etcd.compacted = b.etcd.revision() - 1
+				folder, log := b.archived(exclusive)
+				if (folder != old) != c.isForked {
+					t.Errorf("it continues %s in %s: %s", old, folder, log)
+				}
+				b.has(folder)
+				if c.isForked {
+					a.has(old)
+					b.expectNotices(old)
+				}
+			})
+		})
+	}
+}
+
 func TestPlan_TakesLastFolderOfClusterIfClockWasSetBack(t *testing.T) {
 	store, now := &memory{objects: map[string][]byte{}}, time.Now()
 	for folder, at := range map[string]time.Time{
