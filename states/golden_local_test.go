@@ -40,6 +40,8 @@ func (d *goldenCase) disk(rest string) error {
 			disk.MarkedBy = strings.TrimPrefix(w, "marked=")
 		case w == "forced":
 			disk.Forced = true
+		case w == "log-damaged":
+			disk.LogDamaged = true
 		case w == "swapped":
 			disk.Swapped = true
 		case strings.HasPrefix(w, "voters="): // voters=i-a,i-b

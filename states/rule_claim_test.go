@@ -20,6 +20,30 @@ func TestClaim_IsReadLessOftenWhileWritesFail(t *testing.T) {
 	}
 }
 
+// Until the restored cluster 7 is in the archive, only the claim says where its data is after a total loss.
+func TestClaim_KeepsSourceUntilRestoredClusterIsArchived(t *testing.T) {
+	for _, c := range []struct {
+		what, archive string
+		source        uint64
+	}{
+		{"nothing was archived", "running for 10s", 5},
+		{"the replaced cluster was archived", "stopped for 1h complete 10m", 5},
+		{"the restored cluster was archived", "running for 10s complete 1s", 0},
+	} {
+		d := leader(t, "process running 3.7", "tick 20s", "fresh",
+			"claim formed 7 releaseetcd-i-a-1: i-a", "restores 5", "replaced 5", "archive "+c.archive).decide(t)
+		var sources []uint64
+		for _, command := range d.Commands {
+			if update, ok := command.(UpdateClaim); ok {
+				sources = append(sources, update.New.Restore.Cluster)
+			}
+		}
+		if len(sources) != 1 || sources[0] != c.source {
+			t.Errorf("%s: writes claims with the sources %v, want %d (%s)", c.what, sources, c.source, d.Why)
+		}
+	}
+}
+
 // A start that fails on a full disk counts as no exit.
 func TestClaim_IsReadWhileServerStaysDown(t *testing.T) {
 	for down, reads := range map[string]bool{"1s": false, "11s": true} {

@@ -53,6 +53,22 @@ func TestJoin_RepeatsStartOnlyIfMemberCannotHaveVoted(t *testing.T) {
 	}
 }
 
+// A voter that the cluster waits for starts in the turn that learns of its addition, so both have the same time.
+func TestJoin_DoesNotRestartVoterThatStartedAtOnce(t *testing.T) {
+	c := joiner(t, "daemon i-d of releaseetcd wants 3.3 has 3.3", "peer i-a answers 7 at 3.3: i-a, i-b, i-d unstarted", "members no-quorum", "join added i-d")
+	if got := c.decide(t); !contains[StartEtcd](got) {
+		t.Fatalf("first start: %s, commands %v", got.Why, got.Commands)
+	}
+	c.with(t, "process ended crash 1 times 0s ago: last words", "tick 10s", "fresh")
+	if got := c.decide(t); contains[StartEtcd](got) {
+		t.Errorf("empty disk, no quorum: %s, commands %v", got.Why, got.Commands)
+	}
+	got := c.with(t, "members 7 at 3.3 leader i-a: i-a, i-b, i-d unstarted").decide(t)
+	if contains[StartEtcd](got) || !contains[RemoveMember](got) {
+		t.Errorf("empty disk, quorum: %s, commands %v", got.Why, got.Commands)
+	}
+}
+
 // Each change alone leaves a quorum, but both together may not.
 func TestJoin_WaitsForUpgradeLock(t *testing.T) {
 	for upgrade, adds := range map[string]bool{"lock free": true, "lock i-b 3.6 to 3.7": false} {
