@@ -52,7 +52,7 @@ func TestDelete_RefusesAndChangesNothing(t *testing.T) {
 	}{
 		"canceled":                     {spoil: func(d *desk) { d.session.Yes, d.session.In = false, strings.NewReader("y\n") }},
 		"may not be archived: S3 down": {spoil: func(d *desk) { d.archiveError.Store("S3 down") }},
-		"the archive is behind":        {spoil: func(d *desk) { d.archiveLag.Store(int64(time.Hour)) }},
+		"has not confirmed":            {spoil: func(d *desk) { d.archiveLag.Store(int64(time.Hour)) }},
 		"cannot restore all data": {spoil: func(d *desk) {
 			_, err := s3.NewFromConfig(d.session.aws, forS3).DeleteObject(d.Context(), &s3.DeleteObjectInput{Bucket: aws.String(d.stack().retained().bucket), Key: aws.String(snapshot)})
 			d.must(err)
