@@ -232,7 +232,7 @@ func (w *walker) creates(t *testing.T) {
 	}
 	w.step(t)
 	w.ready = time.Now()
-	mustMatch(t, "the output", w.printed, `operator: arn:aws:iam::\d+:role/people/admin.*`+failed+`USD.*is ready`)
+	mustMatch(t, "the output", w.printed, `operator role: arn:aws:iam::\d+:role/people/admin.*`+failed+`USD.*is ready`)
 	signer := cloud.AWS(region)
 	signer.Credentials = credentials.NewStaticCredentialsProvider("admin@rig", awsfake.SecretKey, "")
 	var err error

@@ -106,6 +106,12 @@ func TestOperatorPolicy_AllowsWhatTheCommandsRequest(t *testing.T) {
 	d.must(d.typed("--etcd-version=3.6 --set=OperatorRole="))
 	d.failNextVersion()
 	d.expect(d.typed("--volume-size=40"), "!ROLLBACK_COMPLETE")
+	// There, the canceled refresh may have started the rollback before the command could. If the command
+	// cannot protect the members, it leaves the refresh to CloudFormation, and so must cancel the update.
+	d.failNextVersion()
+	d.failing.Store("SetInstanceProtection", awsfake.Error("AccessDenied", ""))
+	d.expect(d.typed("--volume-size=40"), "!may terminate a healthy member first.*ROLLBACK_COMPLETE")
+	d.failing.Delete("SetInstanceProtection")
 	d.tag(effects.VersionTag, "3.7")
 	d.must(d.delete(Deletion{}))
 	d.must(d.delete(Deletion{Purge: true}))
