@@ -76,7 +76,7 @@ func (e *Effects) otherVoters() (list []states.Member) {
 }
 
 func (q *serviceQuery) run(ctx context.Context) {
-	s := &q.now
+	s, responds := &q.now, false
 	if q.local != "" {
 		h := CheckHealth(ctx, q.Probe, q.WithTimeout, q.local, 0)
 		s.Applied, s.Leaderless = cmp.Or(h.Applied, q.applied), errors.Is(h.Err, errNoLeader)
@@ -85,13 +85,16 @@ func (q *serviceQuery) run(ctx context.Context) {
 		if s.Here = h.Err == nil || overloaded; s.Here || forOperator(h.Err) != nil {
 			return
 		}
-		s.Stuck = cmp.Or(q.before.Stuck, s.At)
+		s.Stuck, responds = cmp.Or(q.before.Stuck, s.At), h.MemberID != 0
 	}
 	s.Others = make([]states.Probe, len(q.others))
+	heard := make([]bool, len(q.others))
 	q.Parallel(len(q.others), func(i int) {
 		m := &q.others[i]
-		s.Others[i] = states.Probe{Address: m.Address, Serves: CheckHealth(ctx, q.Probe, q.WithTimeout, m.ClientURL, 0).serves()}
+		h := CheckHealth(ctx, q.Probe, q.WithTimeout, m.ClientURL, 0)
+		s.Others[i], heard[i] = states.Probe{Address: m.Address, Serves: h.serves()}, h.MemberID != 0
 	})
+	s.Alone = responds && !slices.Contains(heard, true)
 	if !s.Elsewhere() {
 		s.Unserved = cmp.Or(q.before.Unserved, s.At)
 	}

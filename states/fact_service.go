@@ -12,6 +12,7 @@ type Service struct {
 	Here       bool      // the local server responds to a quorum read, or at least applies new entries
 	Stuck      time.Time // since when it runs and does neither; else zero
 	Leaderless bool      // it reports that it has no leader
+	Alone      bool      // it is stuck and still reports its status, and no other voter does
 	Applied    uint64    // its raft index
 	Others     []Probe   // the other voters, unless the local server serves
 	Unserved   time.Time // since when no member was found that serves; else zero

@@ -244,7 +244,7 @@ func (d *goldenCase) unpublish(kind string) error {
 
 func (d *goldenCase) probes(rest string) error {
 	head, list := elements(rest)
-	s := Service{At: d.o.Now, Here: head[0] == "serves", Leaderless: head[0] == "leaderless"}
+	s := Service{At: d.o.Now, Here: head[0] == "serves", Leaderless: head[0] == "leaderless", Alone: head[0] == "alone"}
 	for _, words := range list {
 		_, address, _ := parseInstance(words[0])
 		s.Others = append(s.Others, Probe{address, map[string]Fact{"serves": Yes, "fails": No}[words[len(words)-1]]})

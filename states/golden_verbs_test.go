@@ -58,7 +58,7 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"members":      (*goldenCase).members,      // members unknown | claimed: i-a (the cluster of the claim) | no-quorum | 7 at 3.7 leader i-a: i-a 3.7.3, i-b unhealthy 20s, i-c learner applied 9, i-d unstarted unasked, i-e alarm NOSPACE uses 40/95, i-f peers-encrypted (percent of the quota in use, and size)
 	"remaining":    (*goldenCase).remaining,    // remaining members: i-a applied 9, i-b (it does not answer), i-c learner (while there is no quorum)
 	"local":        (*goldenCase).local,        // local unknown | silent | restored | i-a leader i-b for 20s uses 80 revision 9 storage 3.7 downgrade 3.6 learner | i-a leaderless
-	"probes":       (*goldenCase).probes,       // probes serves | leaderless: i-b serves, i-c fails | stuck: i-b (it is silent)
+	"probes":       (*goldenCase).probes,       // probes serves | leaderless: i-b serves, i-c fails | stuck: i-b (it is silent) | alone: i-b
 	"shedding":     (*goldenCase).shedding,     // shedding yes | no
 	"propagation":  (*goldenCase).propagation,  // propagation 60s (of a change in Route53)
 	"lock":         (*goldenCase).lock,         // lock unknown | free | i-b 3.6 to 3.7 (the upgrade lock) | i-b 3.6 to 3.6.17 | i-b 3.7 to 3.7 certified | foreign (a value of somebody else)

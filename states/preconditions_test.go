@@ -39,7 +39,7 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		leads := s == LeadingHousekeeping || s == Leaving && o.Process.Running == Yes && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
 		return unless(o.Archive.Configured && !o.Archive.Running && leads, "not the leader, or it is running")
 	case ShedClients:
-		return unless(o.Process.Running == Yes && !o.Service.Here && (o.Service.Leaderless || o.Service.Elsewhere()), "it may only be under load")
+		return unless(o.Process.Running == Yes && !o.Service.Here && (o.Service.Leaderless || o.Service.Alone || o.Service.Elsewhere()), "it may only be under load")
 	case AdmitClients:
 		return unless(o.Shedding, "no clients are shed")
 	case StopArchive:

@@ -48,8 +48,9 @@ func (t *turn) strandsClients() bool {
 	if votes := t.Disk.Joined || s.Leaderless && votersIn(t.Cluster.Listed()).Has(t.Disk.Member); !votes {
 		return false
 	}
-	if !s.Leaderless { // a server that is starting has no clients
-		return s.Elsewhere() && (t.server.lastLeaderAt.After(p.Started) || t.Now.Sub(p.Started) > startTimeout)
+	if isStarting := !t.server.lastLeaderAt.After(p.Started) && t.Now.Sub(p.Started) <= startTimeout; isStarting && !s.Leaderless {
+		return false // it has no clients
 	}
-	return s.Elsewhere() || t.Served() == Unknown
+	// With a stalled disk etcd never reports that it has lost its leader. If no member responds, all may be overloaded.
+	return s.Elsewhere() || (s.Leaderless || s.Alone) && t.Served() == Unknown
 }
