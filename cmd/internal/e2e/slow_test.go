@@ -56,7 +56,7 @@ func TestSlowDisk_LeaderMovesAway(t *testing.T) {
 	out, err := c.on(&old, "slow", "--for", "3s", "--endpoints", old.Etcd.URL).CombinedOutput()
 	// The causes are sorted by their delay, and on a busy machine the processors or the round trip can really cost more.
 	before, _, named := strings.Cut(string(out), ". A write to the disk of "+old.ID+" (the leader)")
-	if err != nil || !named || os.Getenv("BENCH") != "" && before != "1" {
+	if err != nil || !named || os.Getenv("BENCH") != "" && !strings.HasSuffix(before, "\n1") {
 		t.Errorf("slow does not blame the disk of the leader, error %v: %q", err, out)
 	}
 	if _, err := r.Wait(ctx, func(v *clusterview.View) error {
