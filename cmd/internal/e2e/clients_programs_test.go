@@ -212,7 +212,9 @@ func (e *event) startPlain(limit time.Duration) {
 	c, etcd := e.add("unmodified Go", true, limit), e.plainGo(e.Name())
 	go func() {
 		for response := range etcd.Watch(e.ctx, "/app/config", clientv3.WithCreatedNotify()) {
-			c.succeeded("before")
+			if response.Created {
+				c.succeeded("before")
+			}
 			for _, change := range response.Events {
 				c.succeeded(string(change.Kv.Value))
 			}

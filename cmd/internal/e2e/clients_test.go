@@ -258,11 +258,14 @@ func (e *event) isCutOffWithLock() {
 func (e *event) acceptsNothing() {
 	e.startPlain(time.Second)
 	e.begin()
-	heal := firewall(e.t, "full", "ip daddr "+e.other.Address+" tcp dport 2379 tcp flags syn / syn,ack LOSE")
+	full := e.other
+	heal := firewall(e.t, "full", "ip daddr "+full.Address+" tcp dport 2379 tcp flags syn / syn,ack LOSE")
 	defer heal()
+	e.other = e.leader
+	e.change() // a watch is timed from the fault, and DNS takes minutes
 	eventually(e.ctx, e.t, func() error {
 		addresses, err := net.DefaultResolver.LookupHost(e.ctx, e.Name())
-		if slices.Contains(addresses, e.other.Address) {
+		if slices.Contains(addresses, full.Address) {
 			return errors.New("DNS still lists the member")
 		}
 		return err
