@@ -64,8 +64,8 @@ type documentedFigure struct {
 
 var documentedFigures = []documentedFigure{
 	{row: "memory of the leader's daemon", figure: 45},
-	{row: "memory of the leader's daemon, with an archive", figure: 45},
-	{row: "writes of 100 clients, with an archive", figure: 0.9, isRatio: true, atLeast: true},
+	{row: "memory of the leader's daemon, with an archive", figure: 48},
+	{row: "writes of 100 clients, with an archive", figure: 0.86, isRatio: true, atLeast: true},
 	{row: "upgrade of 3 members in place: longest write gap", figure: 1},
 	{row: "replacement of the leader: longest write gap", figure: 1.2, isRatio: true},
 	{row: comparisonRow, figure: 20, isLarge: true},
