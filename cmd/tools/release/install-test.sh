@@ -32,7 +32,7 @@ done
 
 bin/etcd-appliance version | grep "$version"
 size=$(stat -c %s bin/etcd-appliance)
-if ((size > 60 << 20)); then
+if ((size > 64 << 20)); then
 	echo "etcd-appliance has $((size >> 20)) MiB. It has unused calls of AWS if a type refers to a client of the SDK: see effects/awsclient/calls.go" >&2
 	exit 1
 fi

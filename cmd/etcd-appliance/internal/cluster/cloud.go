@@ -103,9 +103,16 @@ func stateOf(s *ec2types.InstanceState) states.InstanceState {
 	}[s.Name]
 }
 
+// describer hands one call to a paginator. With the whole client in an interface, go install links every call of EC2: see awsclient.
+type describer func(context.Context, *ec2.DescribeInstancesInput, ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error)
+
+func (d describer) DescribeInstances(ctx context.Context, in *ec2.DescribeInstancesInput, opts ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
+	return d(ctx, in, opts...)
+}
+
 // instances queries EC2, because Auto Scaling notices a terminated instance only after minutes.
 func (s *Source) instances(ctx context.Context) (found []ec2types.Instance) {
-	pages := ec2.NewDescribeInstancesPaginator(ec2.NewFromConfig(s.AWS), &ec2.DescribeInstancesInput{
+	pages := ec2.NewDescribeInstancesPaginator(describer(ec2.NewFromConfig(s.AWS).DescribeInstances), &ec2.DescribeInstancesInput{
 		Filters: []ec2types.Filter{{Name: aws.String("tag:aws:autoscaling:groupName"), Values: []string{s.Group}}},
 	})
 	for pages.HasMorePages() {
