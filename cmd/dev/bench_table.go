@@ -53,7 +53,7 @@ func (t *benchTable) String() string {
 
 const comparisonRow = "what comparing the copy adds to a replacement"
 
-// documentedFigure is a limit in the README or the manual.
+// documentedFigure is a target. It is at least as strict as the figure in the README or the manual.
 type documentedFigure struct {
 	row     string
 	figure  float64
@@ -64,8 +64,8 @@ type documentedFigure struct {
 
 var documentedFigures = []documentedFigure{
 	{row: "memory of the leader's daemon", figure: 45},
-	{row: "memory of the leader's daemon, with an archive", figure: 48},
-	{row: "writes of 100 clients, with an archive", figure: 0.86, isRatio: true, atLeast: true},
+	{row: "memory of the leader's daemon, with an archive", figure: 45},
+	{row: "writes of 100 clients, with an archive", figure: 0.9, isRatio: true, atLeast: true},
 	{row: "upgrade of 3 members in place: longest write gap", figure: 1},
 	{row: "replacement of the leader: longest write gap", figure: 1.2, isRatio: true},
 	{row: comparisonRow, figure: 20, isLarge: true},
@@ -83,7 +83,7 @@ func (t *benchTable) missed(gib float64) (err error) {
 			got /= median((*t)[at].baseline)
 		}
 		if d.atLeast && got < 0.8*d.figure || !d.atLeast && got > 1.2*d.figure {
-			err = errors.Join(err, fmt.Errorf("%s: measured %s, but the manual states %s", d.row, number(got), number(d.figure)))
+			err = errors.Join(err, fmt.Errorf("%s: measured %s, but the target is %s", d.row, number(got), number(d.figure)))
 		}
 	}
 	return err
