@@ -53,6 +53,10 @@ func (r *Rig) bareCommand(i localcloud.Instance) *exec.Cmd {
 		"--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer,
 		"--listen-client-urls=" + client, "--advertise-client-urls=" + client,
 		"--initial-cluster=" + strings.Join(cluster, ","), "--initial-cluster-token=bare",
+		"--quota-backend-bytes=8589934592", "--auto-compaction-mode=periodic", "--auto-compaction-retention=1h",
+	}
+	if minor >= "3.6" { // with the values that the daemon gives a new member
+		args = append(args, "--snapshot-catchup-entries=26214", "--feature-gates=CompactHashCheck=true")
 	}
 	certificates, err := r.BareCertificates(r.launcher.Disk(i.ID), i.PrivateIP)
 	if err != nil {
