@@ -34,6 +34,8 @@ type Member struct {
 	AuthRevision uint64
 	// Imports lets this daemon move the records out of keys.
 	Imports bool
+	// AwaitsAuth says that the cluster is new, and gets authentication before it has clients.
+	AwaitsAuth bool
 	// Reset resets the connections of all clients but the daemons.
 	Reset func() error
 }
@@ -56,6 +58,7 @@ type Guard struct {
 const readEvery = 5 * time.Second
 
 // Check handles a change of users and roles, and returns their state. Without a change it sends no request.
+// The state is nil while the member awaits authentication.
 func (g *Guard) Check(ctx context.Context, m Member, now time.Time) (*grants.State, error) {
 	if !g.isDue(m, now) {
 		return g.state, nil
@@ -64,6 +67,9 @@ func (g *Guard) Check(ctx context.Context, m Member, now time.Time) (*grants.Sta
 	state, err := g.Etcd.Grants(ctx, endpoints)
 	if err != nil {
 		return nil, fmt.Errorf("read the users and roles: %w", err)
+	}
+	if m.AwaitsAuth && !state.IsEnforced { // enabling it would count as a removal, and disconnect the first clients
+		return nil, nil //nolint:nilnil // see above
 	}
 	if err := g.handle(ctx, m, state); err != nil {
 		return nil, err

@@ -34,3 +34,19 @@ func TestGuard_FindsRemovalWithoutMetrics(t *testing.T) {
 		t.Errorf("got %d resets and %v after a user was deleted, want 1", resets, err)
 	}
 }
+
+func TestGuard_DisconnectsAtEnforcementUnlessClusterIsNew(t *testing.T) {
+	for isNew, want := range map[bool]int{true: 0, false: 1} {
+		etcd := &fakeEtcd{state: grants.State{Revision: 1}}
+		guard, resets := &Guard{Etcd: etcd, Path: filepath.Join(t.TempDir(), "access")}, 0
+		member := Member{AuthRevision: 1, AwaitsAuth: isNew, Reset: func() error { resets++; return nil }}
+		if _, err := guard.Check(t.Context(), member, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		etcd.state = grants.State{IsEnforced: true, Revision: 3, Users: map[string][]string{grants.Root: {grants.Root}}}
+		member.AuthRevision, member.AwaitsAuth = 3, false
+		if _, err := guard.Check(t.Context(), member, time.Now()); err != nil || resets != want {
+			t.Errorf("new cluster %t: got %d resets and %v, want %d", isNew, resets, err, want)
+		}
+	}
+}

@@ -36,18 +36,12 @@ func guardAccess(ctx context.Context, c *config.Config, etcd *etcdv3.Etcd, proce
 		isOurs := !slices.ContainsFunc(f.Cluster.Members, func(m states.Member) bool { return m.Started() && !m.Ours() })
 		ctx, cancel := context.WithTimeout(ctx, guardTimeout)
 		defer cancel()
-		// A guard that sees a new cluster before its authentication would take that for a removal of
-		// access, and disconnect the first clients some seconds after the cluster is published.
-		if c.HasAuthority() && c.TLS.Authentication && isForming(f) {
-			if on, err := etcd.Auth(ctx, []string{own.ClientURL}); on != states.Yes {
-				return err
-			}
-		}
 		state, err := guard.Check(ctx, lockout.Member{
 			ID: own.ID, Endpoint: own.ClientURL, AuthRevision: f.AuthRevision, Imports: leads && isOurs && c.HasAuthority(),
-			Reset: func() error { return process.ResetClients(f.Process.PID, daemonAddresses(f)) },
+			AwaitsAuth: c.HasAuthority() && c.TLS.Authentication && isForming(f),
+			Reset:      func() error { return process.ResetClients(f.Process.PID, daemonAddresses(f)) },
 		}, board.Now())
-		if err == nil {
+		if state != nil {
 			board.Enforced(state.IsEnforced)
 		}
 		return err
