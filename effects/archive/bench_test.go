@@ -73,6 +73,7 @@ func fill(b *testing.B, path string, records int64) {
 	if err != nil {
 		b.Fatal(err)
 	}
+	const batch = 50_000
 	random := rand.New(rand.NewPCG(1, 1))
 	for first := int64(2); first < records+2; first += batch {
 		err = errors.Join(err, db.Update(func(tx *bolt.Tx) error {

@@ -52,7 +52,8 @@ func TestChanges_ShowsExactlyWhatIsIntact(t *testing.T) {
 		name := eventsName(ClusterID(0xc1), 6)
 		whole := b.store.objects[name]
 		for _, heldBody = range []int64{1 << 20, 10} {
-			otherValue := bytes.Replace(whole, []byte("only-v6"), []byte("only-v9"), 1)
+			otherValue := bytes.Clone(whole)
+			otherValue[len(whole)-5] ^= 1 // the last byte before zstd's checksum
 			otherSum := bytes.Replace(whole, []byte(`"sha256":"`), []byte(`"sha256":"0`), 1)
 			otherSum[4]++ // the length of the header
 			for i, data := range [][]byte{{}, whole[:len(whole)-1], otherValue, otherSum} {

@@ -1,19 +1,12 @@
 package archive
 
 import (
-	"bytes"
-	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"maps"
-	"math"
-	"slices"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
@@ -29,8 +22,12 @@ var (
 	alarmBucket   = []byte("alarm")
 )
 
-// appliedKey is in metaBucket.
-var appliedKey = []byte("consistent_index")
+// The keys in metaBucket.
+var (
+	appliedKey   = []byte("consistent_index")
+	finishedKey  = []byte("finishedCompactRev")
+	scheduledKey = []byte("scheduledCompactRev")
+)
 
 // downgradeKey is in clusterBucket while a downgrade is enabled.
 var downgradeKey = []byte("downgrade")
@@ -62,7 +59,7 @@ func compactions(tx *bolt.Tx) (finished, scheduled int64) {
 	if meta == nil {
 		return 0, 0
 	}
-	return revisionOf(meta.Get([]byte("finishedCompactRev"))), revisionOf(meta.Get([]byte("scheduledCompactRev")))
+	return revisionOf(meta.Get(finishedKey)), revisionOf(meta.Get(scheduledKey))
 }
 
 // latest returns the revision of the database, as etcd finds it (mvcc/kvstore.go restore).
@@ -138,15 +135,6 @@ func viewFile(path string, view func(tx *bolt.Tx) error) error {
 	return db.View(view)
 }
 
-// place is the revision of a record, and its position within it.
-type place [16]byte
-
-func placeOf(recordKey []byte) (p place) {
-	copy(p[:8], recordKey)
-	copy(p[8:], recordKey[9:])
-	return p
-}
-
 // hashKV returns what HashKV of a server returns for the revision after it has compacted another (mvcc/hash.go, mvcc/key_index.go keep). It returns nil if the hash is
 // unknown, or if more keys than the limit have changed since the last compaction. It also reports whether there may be a key: without any, the server leaves out
 // nothing, whatever it still has, and the hash cannot be known after a compaction.
@@ -156,16 +144,19 @@ func hashKV(tx *bolt.Tx, revision, compact int64, limit int) (hash *Hash, alive 
 	if compacted < max(finished, scheduled) || revision < compacted { // one that was begun has deleted some records
 		return nil, true
 	}
-	var left leftOut
+	var old *oldVersions
 	if compacted > 0 {
-		if left, alive = findLeftOut(tx, revision, compacted, finished, limit); left == nil || !alive {
-			return nil, alive
+		if old = findOldVersions(tx, 0, revision, limit); old == nil {
+			return nil, true
+		}
+		if !old.leavesKey() {
+			return nil, false
 		}
 	}
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	h.Write(keyBucket)
 	eachRecord(tx, 0, revision, func(i int, k, v []byte) {
-		if revisionOf(k) > compacted || !left.has(i) {
+		if revisionOf(k) > compacted || !old.has(i) {
 			h.Write(k)
 			h.Write(v)
 		}
@@ -182,89 +173,6 @@ func eachRecord(tx *bolt.Tx, from, to int64, f func(i int, k, v []byte)) {
 	}
 }
 
-// leftOut is a set of records, by their position in the database.
-type leftOut []byte
-
-func (l leftOut) has(i int) bool { return l[i/8]&(1<<(i%8)) != 0 }
-
-// remembered is how many keys are in memory at once. Tests change it.
-var remembered = 100_000
-
-// mostParts keeps the time linear, because each part reads all records. Beyond it, the parts grow.
-const mostParts = 8
-
-// findLeftOut finds the records that the compaction would delete, which a server leaves out of the hash whether or not it has deleted them: all up to that revision
-// except the newest of each key, at the revision of the hash. It also reports whether any key is left. If there are too many keys, it divides them into parts, and reads
-// all records again for each; with a limit it returns nil instead.
-func findLeftOut(tx *bolt.Tx, revision, compact, finished int64, limit int) (left leftOut, alive bool) {
-	records := 0
-	eachRecord(tx, 0, compact, func(int, []byte, []byte) { records++ })
-	left = make(leftOut, records/8+1)
-	for part, parts := uint32(0), uint32(1); part < parts; part++ {
-		most := cmp.Or(limit, remembered)
-		if parts == mostParts {
-			most = math.MaxInt
-		}
-		changed := changedKeys(tx, finished+1, revision, part, parts, most)
-		switch {
-		case changed == nil && limit > 0:
-			return nil, true
-		case changed == nil: // begin again: what was found remains true
-			part, parts = math.MaxUint32, 2*parts
-			continue
-		}
-		for _, newest := range changed { // in any order: one is enough
-			alive = alive || !newest.deleted
-		}
-		eachRecord(tx, 0, compact, func(i int, k, v []byte) {
-			key := identify(v)
-			if key.part(parts) != part {
-				return
-			}
-			newest, again := changed[key]
-			if isDeletion(k) || again && newest.place != placeOf(k) {
-				left[i/8] |= 1 << (i % 8)
-			} else {
-				alive = true
-			}
-		})
-	}
-	return left, alive
-}
-
-// keyID identifies a key.
-type keyID [16]byte
-
-func identify(record []byte) keyID {
-	sum := sha256.Sum256(keyOf(record))
-	return keyID(sum[:16])
-}
-
-func (k keyID) part(of uint32) uint32 { return binary.BigEndian.Uint32(k[:]) % of }
-
-// newestRecord is the newest record of a key.
-type newestRecord struct {
-	place
-	deleted bool
-}
-
-// changedKeys returns the keys that some revisions have changed, or nil if there are more than a limit. An older record is the only one of its key, if it was compacted.
-func changedKeys(tx *bolt.Tx, from, to int64, part, parts uint32, limit int) map[keyID]newestRecord {
-	changed := map[keyID]newestRecord{}
-	eachRecord(tx, from, to, func(_ int, k, v []byte) {
-		if len(changed) > limit {
-			return
-		}
-		if key := identify(v); key.part(parts) == part {
-			changed[key] = newestRecord{placeOf(k), isDeletion(k)}
-		}
-	})
-	if len(changed) > limit {
-		return nil
-	}
-	return changed
-}
-
 // keyOf returns the key of a record, an encoded mvccpb.KeyValue. Its first field is the key.
 func keyOf(record []byte) []byte {
 	number, kind, n := protowire.ConsumeTag(record)
@@ -276,6 +184,32 @@ func keyOf(record []byte) []byte {
 		return nil
 	}
 	return key
+}
+
+// The numbers in an encoded mvccpb.KeyValue.
+const (
+	versionField protowire.Number = 4
+	leaseField   protowire.Number = 6
+)
+
+// numberIn returns a number in a record, without copying its value; 0 if it has none.
+func numberIn(record []byte, field protowire.Number) int64 {
+	for len(record) > 0 {
+		number, kind, n := protowire.ConsumeTag(record)
+		if n < 0 {
+			break
+		}
+		if number == field {
+			value, _ := protowire.ConsumeVarint(record[n:])
+			return int64(value) //nolint:gosec // as it was written
+		}
+		size := protowire.ConsumeFieldValue(number, kind, record[n:])
+		if size < 0 {
+			break
+		}
+		record = record[n+size:]
+	}
+	return 0
 }
 
 // ViewContents calls view with the contents of a database file, the raft index of the last entry
@@ -327,27 +261,4 @@ func alarmsOf(tx *bolt.Tx) (list []*etcdserverpb.AlarmMember) {
 		}
 	}
 	return list
-}
-
-// ReadKeys returns the keys with a prefix that a snapshot file has, in order.
-func ReadKeys(path, prefix string) ([]*mvccpb.KeyValue, error) {
-	newest := map[string]*mvccpb.KeyValue{}
-	err := viewFile(path, func(tx *bolt.Tx) error {
-		return tx.Bucket(keyBucket).ForEach(func(k, v []byte) error {
-			key := keyOf(v)
-			if len(key) == 0 || !bytes.HasPrefix(key, []byte(prefix)) { // a restore with a higher revision adds a record without a key
-				return nil
-			}
-			if isDeletion(k) {
-				delete(newest, string(key))
-				return nil
-			}
-			kv := &mvccpb.KeyValue{}
-			newest[string(key)] = kv
-			return proto.Unmarshal(v, kv)
-		})
-	})
-	list := slices.Collect(maps.Values(newest)) // in any order: it is sorted next
-	slices.SortFunc(list, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.GetKey(), b.GetKey()) })
-	return list, err
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"strings"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -25,7 +26,7 @@ func ViewKeys(path string, selected func(key string) bool, view func(*FileKeys) 
 
 // selectRecords returns the live records of some keys, sorted by key.
 func selectRecords(tx *bolt.Tx, selected func(key string) bool) (records [][]byte) {
-	for _, v := range liveRecords(tx) {
+	for _, v := range liveRecords(tx, 0) {
 		if key := keyOf(v); len(key) > 0 && selected(string(key)) { // a restore adds a record without a key
 			records = append(records, v)
 		}
@@ -47,3 +48,18 @@ func (f *FileKeys) At(i int) (*mvccpb.KeyValue, error) {
 // was restored from it. A restored cluster has another ID, but keeps the revisions of its old keys.
 // So it compares keys that the cluster has not changed since.
 func (f *FileKeys) Inherited(ctx context.Context, etcd Etcd) error { return inherited(ctx, etcd, f.tx) }
+
+// ReadKeys returns the keys with a prefix that a snapshot file has, in order.
+func ReadKeys(path, prefix string) (list []*mvccpb.KeyValue, err error) {
+	err = ViewKeys(path, func(key string) bool { return strings.HasPrefix(key, prefix) }, func(keys *FileKeys) error {
+		for i := range keys.Len() {
+			kv, err := keys.At(i)
+			if err != nil {
+				return err
+			}
+			list = append(list, kv)
+		}
+		return nil
+	})
+	return list, err
+}

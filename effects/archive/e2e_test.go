@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdutl"
 )
 
 // TestRestoresEveryRevision writes random transactions while the writer, the member and S3 are killed, and then restores revisions that it has noted.
@@ -278,10 +278,10 @@ func (c *cluster) check(store *archive.Bucket) {
 // serve starts a server on a snapshot file, and compares all that it has.
 func (c *cluster) serve(file string, n note) {
 	dir := filepath.Join(c.TempDir(), "restored")
-	out, err := exec.Command(etcdBinary(c.T, "bin/etcdutl"), "snapshot", "restore", file, "--data-dir", dir, "--name", "m",
-		"--initial-cluster", "m=http://127.0.0.1:1", "--initial-advertise-peer-urls", "http://127.0.0.1:1").CombinedOutput()
+	err := etcdutl.Restore(c.Context(), etcdBinary(c.T, "bin/etcdutl"), file, dir, "--name", "m",
+		"--initial-cluster", "m=http://127.0.0.1:1", "--initial-advertise-peer-urls", "http://127.0.0.1:1")
 	if err != nil {
-		c.Errorf("etcdutl: %v\n%s", err, out)
+		c.Error(err)
 		return
 	}
 	server, endpoint := startEtcd(c.T, max(c.version, "3.1"), dir) // 3.0 cannot open it

@@ -145,11 +145,25 @@ func (e *fakeEtcd) commit(list ...*mvccpb.Event) {
 		event.Kv.ModRevision = e.revision() + 1
 		if event.Type == mvccpb.Event_PUT {
 			event.Kv.CreateRevision, event.Kv.Version = event.Kv.ModRevision, 1
+			if last := e.lastChange(event.Kv.Key); last != nil && last.Type == mvccpb.Event_PUT {
+				event.Kv.CreateRevision, event.Kv.Version = last.Kv.CreateRevision, last.Kv.Version+1
+			}
 		}
 	}
 	e.history = append(e.history, list)
 	close(e.changed)
 	e.changed = make(chan struct{})
+}
+
+func (e *fakeEtcd) lastChange(key []byte) *mvccpb.Event {
+	for _, list := range slices.Backward(e.history) {
+		for _, event := range list {
+			if bytes.Equal(event.Kv.Key, key) {
+				return event
+			}
+		}
+	}
+	return nil
 }
 
 func (e *fakeEtcd) State(context.Context) (State, error) {

@@ -49,7 +49,7 @@ func ChangeInPlace(path, result string, change func(small string) error) error {
 	var last int64
 	err := viewFile(path, func(tx *bolt.Tx) error {
 		last = latest(tx) // etcdutl takes the revision from the last record, which a compaction can have deleted
-		return writeDatabase(small, tx, func(yield func(k, v []byte) bool) { yield(recordKey(last, 0, false), nil) })
+		return writeDatabase(small, tx, func(yield func(k, v []byte) bool) { yield(recordKey(last, 0, false), nil) }, nil)
 	})
 	if err != nil {
 		return err
@@ -107,8 +107,8 @@ func recordsFrom(b *bolt.Bucket, first []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// writeDatabase writes a copy of a database that has other keys.
-func writeDatabase(path string, from *bolt.Tx, keys iter.Seq2[[]byte, []byte]) error {
+// writeDatabase writes a copy of a database that has other keys, and then makes a change, if any.
+func writeDatabase(path string, from *bolt.Tx, keys iter.Seq2[[]byte, []byte], change func(*bolt.Tx) error) error {
 	db, err := bolt.Open(path, 0o600, openOptions)
 	if err != nil {
 		return err
@@ -119,5 +119,8 @@ func writeDatabase(path string, from *bolt.Tx, keys iter.Seq2[[]byte, []byte]) e
 		}
 		return writeBucket(db, name, recordsFrom(b, nil))
 	})
+	if err == nil && change != nil {
+		err = db.Update(change)
+	}
 	return errors.Join(err, db.Sync(), db.Close())
 }

@@ -481,6 +481,9 @@ func TestWriter_ContinuesEarlierArchives(t *testing.T) {
 		for i := int64(2); i <= 14; i++ {
 			b.etcd.put(number(i), "k", "other")
 		}
+		for _, e := range slices.Concat(b.etcd.history...) { // as in that archive
+			e.Kv.CreateRevision, e.Kv.Version = e.Kv.ModRevision, 1
+		}
 		b.restores(4, 14)
 		time.Sleep(time.Minute)
 		b.write(10, time.Second)

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"maps"
@@ -33,8 +34,14 @@ func (b *bench) restored() (path string) {
 	if err != nil {
 		b.Fatal(err)
 	}
+	built, err := plan.BuildUnnamed(b.Context(), b.TempDir(), nil)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer built.Close()
+	var file bytes.Buffer
 	path = filepath.Join(b.TempDir(), "restored.db")
-	if err := plan.Build(b.Context(), path, nil); err != nil {
+	if err := errors.Join(built.MoveTo(&file), os.WriteFile(path, file.Bytes(), 0o600)); err != nil {
 		b.Fatal(err)
 	}
 	return path
@@ -142,7 +149,12 @@ func TestRestore_CreatesLeasesThatTheArchiveLacks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &applier{db: db, added: map[int64]bool{}, room: func(int64) error { return nil }}
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	a := &replay{draft: &draft{file: file}, db: db, appender: appender{leases: newReplayedLeases(501)}}
 	for i, leases := range []map[string]int64{nil, {"8": 600}, {"8": 0}} { // the last had ended before its writer could ask
 		revision := int64(502 + i)
 		events := []*mvccpb.Event{
@@ -152,7 +164,7 @@ func TestRestore_CreatesLeasesThatTheArchiveLacks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(a.commit(), db.Close()); err != nil {
+	if err := errors.Join(a.finish(), db.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if got := ttls(t, path); got["a"] != UnknownTTL || got["b"] != 600 {

@@ -148,8 +148,11 @@ type cost struct {
 }
 
 // run runs a command, which must succeed. If there is work to do beside it, it is stopped after that.
-func (s *sized) run(program, command string, beside ...func()) (c cost) {
-	cmd := exec.CommandContext(s.Context(), program, append(strings.Fields(command), location)...)
+func (s *sized) run(program, command string, beside ...func()) cost {
+	return s.measure(exec.CommandContext(s.Context(), program, append(strings.Fields(command), location)...), beside...)
+}
+
+func (s *sized) measure(cmd *exec.Cmd, beside ...func()) (c cost) {
 	cmd.Env = append(os.Environ(), "AWS_ENDPOINT_URL="+s.slowS3, "ETCDCTL_ENDPOINTS="+s.endpoint)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -172,7 +175,7 @@ func (s *sized) run(program, command string, beside ...func()) (c cost) {
 	stop()
 	sampler.Wait()
 	if c.output = out.String(); err != nil {
-		s.Fatalf("%s: %v\n%s", command, err, c.output[max(0, out.Len()-1000):])
+		s.Fatalf("%s: %v\n%s", cmd, err, c.output[max(0, out.Len()-1000):])
 	}
 	c.seconds, c.processor = time.Since(began).Seconds(), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 	return c

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -34,6 +35,15 @@ func checkSpace(file *os.File, has, more int64, spare float64) error {
 		return nil //nolint:nilerr // then it shows while the file is written
 	}
 	return checkFree(filepath.Dir(file.Name()), &s, has, withReserve(&s, has+more, spare))
+}
+
+// freeSpace returns by how much a file can grow while a part of its disk stays free.
+func freeSpace(file *os.File, spare float64) int64 {
+	var s syscall.Statfs_t
+	if syscall.Fstatfs(int(file.Fd()), &s) != nil {
+		return 0
+	}
+	return int64((float64(s.Bavail) - spare*float64(s.Blocks)) * float64(s.Bsize))
 }
 
 // withReserve returns the space that a file needs. A part of the disk must stay free, or four times
@@ -96,14 +106,31 @@ func (p *Plan) explainSpace(ctx context.Context, dir string, err error) error {
 	}
 	size := h.Size
 	if len(p.Events) > 0 {
-		size += 2 * batchBytes // see [applier.begin]
+		size += p.growth(ctx)
+		size += size/8 + 3*int64(batchBytes) // see [replay.compactIfDue]
 	}
-	_ = readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(r Revision) error { // or as far as they can be read
+	return cmp.Or(CheckStagingSpace(dir, 0, size), err)
+}
+
+// growth estimates by how much the events enlarge the data, as far as they can be read. It takes a
+// new value to be as large as the old one, and a deleted one as the mean of all.
+func (p *Plan) growth(ctx context.Context) (most int64) {
+	var now, written, puts int64
+	_ = readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(r Revision) error {
 		for _, e := range r.Events {
-			const overhead = 34 // the key of a record, and bbolt's header of it
-			size += int64(float64(proto.Size(e.GetKv())+overhead) / fillPercent)
+			if e.GetType() == mvccpb.Event_DELETE {
+				now -= written / max(1, puts)
+				continue
+			}
+			size := storedSize(len(recordKey(0, 0, false)) + proto.Size(e.GetKv()))
+			written += size
+			puts++
+			if e.GetKv().GetVersion() == 1 {
+				now += size
+				most = max(most, now)
+			}
 		}
 		return nil
 	})
-	return cmp.Or(CheckStagingSpace(dir, 0, size), err)
+	return most
 }

@@ -13,14 +13,49 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// SmallDisk returns a directory on a filesystem of a size.
+func SmallDisk(t *testing.T, size int) string {
+	dir := t.TempDir()
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", size)); err != nil {
+		t.Skipf("SKIPPED: only root may mount a disk: %v", err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	return dir
+}
+
+func TestBuild_NeedsNoSpaceForHistory(t *testing.T) {
+	const disk, changes = 48 << 20, 100
+	dir := SmallDisk(t, disk)
+	inBubble(t, func(b *bench) {
+		b.write(1, 0)
+		_, stop := b.run()
+		time.Sleep(time.Second)
+		padding := string(make([]byte, 1<<20))
+		for i := range int64(changes) {
+			b.etcd.put(number(i)+padding, "k")
+		}
+		time.Sleep(time.Minute)
+		stop()
+		plan, err := NewPlan(b.Context(), b.store, Target{})
+		if err != nil || plan.Revision-plan.Base.Revision != changes {
+			b.Fatalf("%+v: %v", plan, err)
+		}
+		built, err := plan.BuildUnnamed(b.Context(), dir, nil)
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer built.Close()
+		info, err := built.file.Stat()
+		if err != nil || info.Size() > 10<<20 || values(b.T, built.Path())["k"] != number(changes-1)+padding {
+			b.Errorf("the file has %d bytes, or another value: %v", info.Size(), err)
+		}
+	})
+}
+
 // The first refusal names enough for the database and for etcd's log files, and not much more.
 func TestStaging_FirstRefusalNamesWholeNeed(t *testing.T) {
 	const disk, database = 4 << 20, 20 << 20
-	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", disk)); err != nil {
-		t.Skipf("SKIPPED: only root may mount a disk: %v", err)
-	}
-	defer unix.Unmount(dir, unix.MNT_DETACH)
+	dir := SmallDisk(t, disk)
 	check := func(t *testing.T, what string, err error) {
 		found := regexp.MustCompile(`has 4 MiB of free space, and (\d+) MiB are needed`).FindStringSubmatch(fmt.Sprint(err))
 		if found == nil {
@@ -44,8 +79,8 @@ func TestStaging_FirstRefusalNamesWholeNeed(t *testing.T) {
 		b.write(1, 0)
 		_, stop := b.run()
 		time.Sleep(time.Second)
-		for range database >> 20 {
-			b.etcd.put(string(make([]byte, 1<<20)), "k")
+		for i := range int64(database >> 20) {
+			b.etcd.put(string(make([]byte, 1<<20)), number(i))
 		}
 		time.Sleep(time.Minute)
 		stop()

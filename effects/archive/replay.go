@@ -1,0 +1,238 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// These bound a replay. Tests change them.
+var (
+	// batchBytes is the [weight] of a transaction, whose records are in memory until it ends.
+	batchBytes = 4 << 20
+	// freeGrowth is how much a small database grows between two compactions, if the disk has space.
+	freeGrowth int64 = 32 << 20
+)
+
+// weight is the memory that a record takes in a transaction.
+func weight(k, v []byte) int { return len(k) + len(v) + 100 }
+
+// fillPercent is what etcd sets for keys that only grow.
+const fillPercent = 0.9
+
+// storedSize is the space that a record of some bytes takes in a new file, with bbolt's header.
+func storedSize(bytes int) int64 { return int64(float64(bytes+16) / fillPercent) }
+
+// openOptions are those of etcd (storage/backend/backend.go), and without fsync until the end.
+var openOptions = &bolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bolt.FreelistMapType}
+
+// appender writes events into etcd's database, as etcd itself has stored them (mvcc/kvstore_txn.go
+// put, delete).
+type appender struct {
+	leases replayedLeases
+	size   int // of the records so far
+}
+
+func (a *appender) append(keys *bolt.Bucket, r Revision) error {
+	keys.FillPercent = fillPercent
+	if err := a.leases.learn(r.Header); err != nil {
+		return err
+	}
+	for i, e := range r.Events {
+		kv, deleted := e.GetKv(), e.GetType() == mvccpb.Event_DELETE
+		if deleted {
+			kv = &mvccpb.KeyValue{Key: kv.GetKey()}
+		}
+		record, err := proto.Marshal(kv)
+		if err != nil {
+			return err
+		}
+		key := recordKey(r.Revision, int64(r.offset+i), deleted)
+		if err := keys.Put(key, record); err != nil {
+			return err
+		}
+		a.size += weight(key, record)
+		a.leases.areUsed = a.leases.areUsed || kv.GetLease() != 0
+	}
+	return nil
+}
+
+// replay appends events to a draft, and compacts it whenever it has grown, as the cluster did.
+type replay struct {
+	*draft
+	appender
+	db        *bolt.DB
+	tx        *bolt.Tx
+	keys      *bolt.Bucket
+	compactAt int64 // the bytes in use at which a compaction is due
+}
+
+func (p *Plan) replay(ctx context.Context, d *draft) error {
+	db, err := bolt.Open(d.path, 0o600, openOptions)
+	if err != nil {
+		return fmt.Errorf("%w: open the snapshot: %w", ErrDamaged, err)
+	}
+	defer db.Close()
+	if err := forgetDowngrade(db); err != nil {
+		return err
+	}
+	r := &replay{draft: d, db: db, appender: appender{leases: newReplayedLeases(p.Base.Revision)}}
+	defer r.rollback()
+	err = readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(next Revision) error {
+		d.progress.report("apply the changes", next.Revision-p.Base.Revision, p.Revision-p.Base.Revision)
+		return r.apply(next)
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.finish(), db.Close())
+}
+
+func (r *replay) apply(next Revision) error {
+	if isAtStop := len(r.stops) > 0 && r.stops[0].Revision < next.Revision; r.tx == nil || isAtStop || r.size >= batchBytes {
+		if err := r.begin(next.Revision); err != nil {
+			return err
+		}
+	}
+	return r.append(r.keys, next)
+}
+
+// begin ends the transaction, and starts one for a revision. Parts of that may be written already.
+func (r *replay) begin(revision int64) (err error) {
+	if err := r.commit(); err != nil {
+		return err
+	}
+	if err := r.db.View(func(tx *bolt.Tx) error { return r.passStops(tx, revision) }); err != nil {
+		return err
+	}
+	if err := r.compactIfDue(revision - 1); err != nil {
+		return err
+	}
+	if err := r.checkRoom(2 * int64(batchBytes)); err != nil { // bbolt rewrites some pages
+		return err
+	}
+	if r.tx, err = r.db.Begin(true); err != nil {
+		return err
+	}
+	r.keys, r.size = r.tx.Bucket(keyBucket), 0
+	return nil
+}
+
+// compactIfDue reads all records each time, so the database must grow by a part of its size in
+// between. It may double while that leaves space for the copy of [DropHistory].
+func (r *replay) compactIfDue(revision int64) error {
+	used, size, err := r.usage()
+	if err != nil || used < r.compactAt && !r.leases.areMany() {
+		return err
+	}
+	if r.compactAt > 0 { // else the replay starts
+		if err := r.compact(revision); err != nil {
+			return err
+		}
+		if used, size, err = r.usage(); err != nil {
+			return err
+		}
+	}
+	affordable := (size+freeSpace(r.file, r.spare))/3 - used
+	r.compactAt = used + max(used/8+int64(batchBytes), min(used+freeGrowth, affordable))
+	return nil
+}
+
+func (r *replay) compact(revision int64) error {
+	for _, s := range r.stops {
+		revision = min(revision, s.Compact)
+	}
+	if err := compactInPlace(r.db, revision); err != nil {
+		return err
+	}
+	return r.db.View(r.leases.forgetUnused)
+}
+
+// usage returns the bytes of the pages that are in use, and of all.
+func (r *replay) usage() (used, size int64, err error) {
+	err = r.db.View(func(tx *bolt.Tx) error { size = tx.Size(); return nil })
+	return size - int64(r.db.Stats().FreeAlloc), size, err
+}
+
+func (r *replay) commit() error {
+	if r.tx == nil {
+		return nil
+	}
+	err := r.tx.Commit()
+	r.tx = nil
+	return err
+}
+
+func (r *replay) rollback() {
+	if r.tx != nil {
+		_ = r.tx.Rollback()
+	}
+}
+
+// finish commits the last records, and writes their leases.
+func (r *replay) finish() error {
+	if err := r.commit(); err != nil {
+		return err
+	}
+	var used []int64
+	err := r.db.View(func(tx *bolt.Tx) error { used = r.leases.inUse(tx); return nil })
+	const batch = 30_000
+	for ids := range slices.Chunk(used, batch) {
+		if err == nil {
+			err = r.db.Update(func(tx *bolt.Tx) error { return r.leases.write(tx, ids) })
+		}
+	}
+	return err
+}
+
+// mostContinued is the [weight] of the changes that [Plan.Continue] holds in memory.
+const mostContinued = 64 << 20
+
+// Continue appends the plan's revisions after one to a database that was built from the same folder,
+// and whose revision etcdutl has raised. The file is either unchanged or complete, also after a
+// crash, and a repetition does no harm.
+func (p *Plan) Continue(ctx context.Context, path string, after int64) error {
+	if after >= p.Revision {
+		return nil
+	}
+	snapshots, err := snapshotsOf(ctx, p.Store, p.Folder)
+	if err != nil {
+		return err
+	}
+	rest := &Plan{Store: p.Store, Folder: p.Folder, Base: Snapshot{Revision: after}}
+	if err := rest.findEvents(ctx, snapshots, p.Revision+1, Target{Revision: p.Revision}); err != nil {
+		return err
+	}
+	db, err := bolt.Open(path, 0o600, &bolt.Options{NoFreelistSync: true, FreelistType: bolt.FreelistMapType})
+	if err != nil {
+		return err
+	}
+	err = db.Update(func(tx *bolt.Tx) error { return rest.appendTo(ctx, tx) })
+	return errors.Join(err, db.Close())
+}
+
+// appendTo writes the events before the record that has raised the revision. etcd deletes what they
+// replace when it starts, because its compaction is then unfinished.
+func (p *Plan) appendTo(ctx context.Context, tx *bolt.Tx) error {
+	a, keys := appender{leases: newReplayedLeases(p.Base.Revision)}, tx.Bucket(keyBucket)
+	err := readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(r Revision) error {
+		if a.size > mostContinued {
+			return fmt.Errorf("more than %d MiB were written after revision %d", mostContinued>>20, p.Base.Revision)
+		}
+		return a.append(keys, r)
+	})
+	if err != nil {
+		return err
+	}
+	if finished, _ := compactions(tx); finished > p.Base.Revision {
+		if err := (compaction{revision: p.Base.Revision}).mark(tx); err != nil {
+			return err
+		}
+	}
+	return a.leases.write(tx, a.leases.inUse(tx))
+}
