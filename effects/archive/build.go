@@ -198,10 +198,11 @@ func (p *Plan) Fetch(ctx context.Context, to io.Writer) error {
 	return err
 }
 
-// fetch downloads the snapshot, and compares the SHA-256 that etcd has added at its end.
+// fetch downloads the snapshot, and compares the SHA-256 that etcd has added at its end. That covers
+// more than the header's, which the writer has computed later.
 func (p *Plan) fetch(ctx context.Context, to io.Writer, room func(int64) error, progress Progress) (size int64, err error) {
 	var h SnapshotHeader
-	in, _, err := open(ctx, p.Store, p.Base.Name, &h, &h.Body)
+	in, _, err := open(ctx, p.Store, p.Base.Name, &h, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -210,10 +211,10 @@ func (p *Plan) fetch(ctx context.Context, to io.Writer, room func(int64) error, 
 		return 0, err
 	}
 	v := &verifier{sum: sha256.New()}
-	size, err = io.Copy(io.MultiWriter(to, v, steps(func(n int) {
+	size, err = io.CopyBuffer(io.MultiWriter(to, v, steps(func(n int) {
 		size += int64(n)
 		progress.report("fetch the snapshot", size, h.Size)
-	})), in)
+	})), in, make([]byte, 256<<10))
 	if err != nil {
 		return size, err
 	}

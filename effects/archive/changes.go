@@ -136,7 +136,6 @@ func (c *changes) read(ctx context.Context, r *request) error {
 	}
 	err := c.verifyFirst(ctx, r)
 	if err == nil {
-		r.inParts = true
 		_, err = r.read(h.First-1, h.Last, func(revision Revision) error {
 			if c.isLate(h, revision.Revision) {
 				return errReached

@@ -102,7 +102,7 @@ func (s *sized) compareCommands(data shape, times int) {
 	}
 	save := tool("etcdctl", "snapshot save "+local)
 	restore := tool("etcdutl", "snapshot restore "+local+" --data-dir "+out, out)
-	revert := fmt.Sprintf("revert --key %s --revision %d %s", key, good, location)
+	revert := fmt.Sprintf("revert --prefix %s --revision %d %s", key, good, location)
 
 	row := func(command, floor string, got, want cost) {
 		fmt.Printf("| %s, %dx | %s | %.2f s | %.2f s | %.0f MiB | %s | %.2f s | %.2f s | %.1f | %.1f |\n", data.name, times, command,
@@ -113,7 +113,7 @@ func (s *sized) compareCommands(data shape, times int) {
 	row("restore --out", "etcdctl snapshot save", ours("restore --out "+out+" "+location, "wrote revision"), save)
 	row("archive verify", "etcdctl snapshot save", ours("archive verify "+location, sameData), save)
 	row("history", "etcdutl snapshot restore", ours("history "+key+" "+location, "= bad"), restore)
-	row("apps", "etcdctl get --prefix", ours("apps", "(total)"), tool("etcdctl", "get --prefix /app/ --write-out protobuf"))
+	row("apps", "etcdctl get --prefix", ours("apps", "(total)"), tool("etcdctl", "get --prefix /app/ --write-out protobuf --command-timeout 5m"))
 	row("revert, from the cluster", "etcdctl get --rev", ours(revert, "1 to restore"), tool("etcdctl", fmt.Sprintf("get --rev %d %s", good, key)))
 	_, err := s.client.Compact(s.Context(), good+1, clientv3.WithCompactPhysical())
 	check(s, err)

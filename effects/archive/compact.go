@@ -101,8 +101,8 @@ func compactInto(to, from string, quota int64) (isCopied bool, err error) {
 	return isCopied, err
 }
 
-// DropHistory rewrites a database that etcdutl has marked as compacted, if [compactInto] does. etcd
-// would delete the history too, but the file would keep its size, which counts against the quota.
+// DropHistory compacts a database for [ChangeInPlace], if [compactInto] does. etcd would delete the
+// history too, but the file would keep its size, which counts against the quota.
 func DropHistory(path string, quota int64) error {
 	small := path + ".small"
 	defer os.Remove(small)

@@ -1,15 +1,13 @@
 package archive
 
 import (
+	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"path/filepath"
 
 	bolt "go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // Contradicts reports whether a database file has other changes than the plan, after a revision and
@@ -23,43 +21,34 @@ func (p *Plan) Contradicts(ctx context.Context, path string, after int64) (bool,
 		if last := latest(tx); last < p.Revision {
 			return fmt.Errorf("the database ends at revision %d, before %d", last, p.Revision)
 		}
-		return readEvents(ctx, p.Store, objectsAfter(p.Events, p.Folder, after), after, p.Revision, false, func(r Revision) error {
-			if !hasRevision(tx, r) {
-				return errContradicted
+		records := tx.Bucket(keyBucket)
+		finished, scheduled := compactions(tx)
+		var end []byte // of the changes so far
+		hasOther := func(before []byte) bool {
+			k, _ := records.Cursor().Seek(end)
+			return end != nil && k != nil && bytes.Compare(k, before) < 0
+		}
+		differs := false // it counts only if the checksums are right
+		err := p.scanEvents(ctx, after, func(c *change) error {
+			key := c.key()
+			record := records.Get(key)
+			isCompacted := record == nil && c.revision <= max(finished, scheduled)
+			if end == nil {
+				end = recordKey(c.revision, 0, false)
 			}
+			differs = differs || hasOther(key) || !isCompacted && !bytes.Equal(record, c.appendRecord(nil))
+			end = append(key, 0)
 			return nil
 		})
+		if err == nil && (differs || hasOther(recordKey(p.Revision+1, 0, false))) {
+			return errContradicted
+		}
+		return err
 	})
 	if errors.Is(err, errContradicted) {
 		return true, nil
 	}
 	return false, err
-}
-
-// objectsAfter omits the objects that end before a revision. Each is named by its first one.
-func objectsAfter(events []Object, folder string, revision int64) []Object {
-	for len(events) > 1 && events[1].Name <= eventsName(folder, revision+1) {
-		events = events[1:]
-	}
-	return events
-}
-
-// hasRevision reports whether the records of a revision are its events, less those that a compaction
-// may have deleted.
-func hasRevision(tx *bolt.Tx, r Revision) bool {
-	same, count := true, 0
-	eachRecord(tx, r.Revision, r.Revision, func(_ int, k, v []byte) {
-		count++
-		position := binary.BigEndian.Uint64(k[9:])
-		e, err := eventOf(k, v)
-		same = same && err == nil && position < uint64(len(r.Events)) && sameEvent(e, r.Events[position])
-	})
-	finished, scheduled := compactions(tx)
-	return same && (count == len(r.Events) || r.Revision <= max(finished, scheduled))
-}
-
-func sameEvent(a, b *mvccpb.Event) bool {
-	return a.GetType() == b.GetType() && proto.Equal(a.GetKv(), b.GetKv())
 }
 
 // contradictsKeys builds the plan beside the file, and compares the keys at its revision.

@@ -7,7 +7,6 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -76,14 +75,23 @@ const HashLimit = 200_000
 // remember them; 0 is no limit.
 func Inspect(path string, limit int) (Database, error) {
 	var d Database
-	err := viewFile(path, func(tx *bolt.Tx) error {
+	_, err := RevisionOf(path)
+	if err == nil {
+		err = viewFile(path, func(tx *bolt.Tx) error { d = describe(tx, limit); return nil })
+	}
+	return d, err
+}
+
+// RevisionOf returns the revision of a database file, and reads nothing else.
+func RevisionOf(path string) (revision int64, err error) {
+	err = viewFile(path, func(tx *bolt.Tx) error {
 		if tx.Bucket(keyBucket) == nil {
 			return fmt.Errorf("%s is not an etcd database", path)
 		}
-		d = describe(tx, limit)
+		revision = latest(tx)
 		return nil
 	})
-	return d, err
+	return revision, err
 }
 
 func describe(tx *bolt.Tx, limit int) Database {
@@ -171,45 +179,6 @@ func eachRecord(tx *bolt.Tx, from, to int64, f func(i int, k, v []byte)) {
 		f(i, k, v)
 		i++
 	}
-}
-
-// keyOf returns the key of a record, an encoded mvccpb.KeyValue. Its first field is the key.
-func keyOf(record []byte) []byte {
-	number, kind, n := protowire.ConsumeTag(record)
-	if n < 0 || number != 1 || kind != protowire.BytesType {
-		return nil
-	}
-	key, n := protowire.ConsumeBytes(record[n:])
-	if n < 0 {
-		return nil
-	}
-	return key
-}
-
-// The numbers in an encoded mvccpb.KeyValue.
-const (
-	versionField protowire.Number = 4
-	leaseField   protowire.Number = 6
-)
-
-// numberIn returns a number in a record, without copying its value; 0 if it has none.
-func numberIn(record []byte, field protowire.Number) int64 {
-	for len(record) > 0 {
-		number, kind, n := protowire.ConsumeTag(record)
-		if n < 0 {
-			break
-		}
-		if number == field {
-			value, _ := protowire.ConsumeVarint(record[n:])
-			return int64(value) //nolint:gosec // as it was written
-		}
-		size := protowire.ConsumeFieldValue(number, kind, record[n:])
-		if size < 0 {
-			break
-		}
-		record = record[n+size:]
-	}
-	return 0
 }
 
 // ViewContents calls view with the contents of a database file, the raft index of the last entry

@@ -322,7 +322,7 @@ type content struct {
 	zstd     *zstd.Decoder
 	borrowed bool
 	sum      hash.Hash
-	want     *string // in the header
+	want     *string // in the header; nil if the content has its own checksum
 }
 
 // open returns the content of an object, after it has read the header, of which want is the checksum of the content.
@@ -331,6 +331,11 @@ func open(ctx context.Context, store Store, name string, header any, want *strin
 	if err != nil {
 		return nil, "", err
 	}
+	return contentOf(raw, name, header, want)
+}
+
+// contentOf is [open] for a response, which it closes after an error.
+func contentOf(raw io.ReadCloser, name string, header any, want *string) (*content, string, error) {
 	sum, err := readHeader(raw, header)
 	if err != nil {
 		raw.Close()
@@ -344,7 +349,9 @@ type downloaded struct{ *content }
 
 func (d downloaded) Read(p []byte) (int, error) {
 	n, err := d.raw.Read(p)
-	d.sum.Write(p[:n])
+	if d.want != nil {
+		d.sum.Write(p[:n])
+	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		d.failed = err
 	}
@@ -359,8 +366,11 @@ func (c *content) explain(err error) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, err.Error()) // not wrapped: callers take io.EOF for the end
 }
 
+// largestWindow bounds the memory of a decoder. Every writer has used 1 MiB.
+const largestWindow = 8 << 20
+
 func newDecoder(from io.Reader) (*zstd.Decoder, error) {
-	return zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+	return zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(largestWindow))
 }
 
 // borrow lets the content use a decoder until it is closed. A day has 17,000 objects. The decoder
@@ -382,7 +392,7 @@ func (c *content) Read(p []byte) (n int, err error) {
 		if _, err := io.Copy(io.Discard, downloaded{c}); err != nil {
 			return n, err
 		}
-		if hex.EncodeToString(c.sum.Sum(nil)) != *c.want {
+		if c.want != nil && hex.EncodeToString(c.sum.Sum(nil)) != *c.want {
 			return n, errChecksum
 		}
 	} else if err != nil {

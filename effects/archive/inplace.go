@@ -108,6 +108,7 @@ func recordsFrom(b *bolt.Bucket, first []byte) iter.Seq2[[]byte, []byte] {
 }
 
 // writeDatabase writes a copy of a database that has other keys, and then makes a change, if any.
+// It does not sync the file.
 func writeDatabase(path string, from *bolt.Tx, keys iter.Seq2[[]byte, []byte], change func(*bolt.Tx) error) error {
 	db, err := bolt.Open(path, 0o600, openOptions)
 	if err != nil {
@@ -122,5 +123,5 @@ func writeDatabase(path string, from *bolt.Tx, keys iter.Seq2[[]byte, []byte], c
 	if err == nil && change != nil {
 		err = db.Update(change)
 	}
-	return errors.Join(err, db.Sync(), db.Close())
+	return errors.Join(err, db.Close())
 }

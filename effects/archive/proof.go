@@ -55,7 +55,7 @@ type trace struct {
 
 // read adds an object, and returns the end of the archive after it.
 func (t *trail) read(ctx context.Context, store Store, name string) (head, error) {
-	r := &request{inParts: true}
+	r := &request{}
 	content, sum, err := open(ctx, store, name, &r.header, &r.header.Body)
 	if err != nil {
 		if errors.Is(err, ErrDamaged) {

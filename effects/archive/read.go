@@ -13,13 +13,15 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
-// ahead is how many objects are requested before they are read: an hour has 720 of them.
+// ahead is how many objects are requested before they are read: an hour has 720 of them. Their
+// responses wait in the kernel, also the headers, which can be large.
 const ahead = 128
 
-// Revision is all that one revision has changed.
+// Revision is what one revision has changed, or a part of that.
 type Revision struct {
 	Revision int64
 	Events   []*mvccpb.Event
@@ -32,17 +34,20 @@ type Revision struct {
 // partEvents is the size of a part. One revision can delete millions of keys. Tests change it.
 var partEvents = 10_000
 
+// partBytes ends a part of large events earlier.
+const partBytes = 4 << 20
+
 // Time returns the second in which the revision was written, or the last one in which that is possible.
 func (r *Revision) Time() time.Time { return time.Unix(r.Header.markOf(r.Revision).Second, 0).UTC() }
 
 type request struct {
 	name      string
+	raw       io.ReadCloser // the response; nil if the request has failed
 	content   *content
 	header    EventsHeader
 	sum       string
 	err       error // of opening it
 	unchained error // set if its header does not refer to the previous one
-	inParts   bool  // large revisions are handed on in parts
 }
 
 // readObjects opens objects, several ahead, and passes them to each in order. It checks the chain of
@@ -67,7 +72,7 @@ type Sequential struct{ *Bucket }
 func requestObjects(ctx context.Context, store Store, objects []Object) iter.Seq[*request] {
 	get := func(o Object) *request {
 		r := &request{name: o.Name}
-		r.content, r.sum, r.err = open(ctx, store, o.Name, &r.header, &r.header.Body)
+		r.raw, r.err = store.Get(ctx, o.Name)
 		return r
 	}
 	if _, is := store.(Sequential); is {
@@ -110,16 +115,23 @@ func openObjects(ctx context.Context, store Store, objects []Object, each func(*
 	var failed error
 	var before head
 	for r := range requestObjects(ctx, store, objects) { // to the end, to close all
+		if failed != nil {
+			if r.err == nil {
+				r.raw.Close()
+			}
+			continue
+		}
+		if r.err == nil {
+			r.content, r.sum, r.err = contentOf(r.raw, r.name, &r.header, &r.header.Body)
+		}
 		if r.err == nil && before.sum != "" && r.header.First <= before.last+1 && r.header.Previous != before.sum {
 			r.unchained = fmt.Errorf("%w: it does not continue the object before it", ErrDamaged)
 		}
-		if failed == nil && r.err == nil {
+		if r.err == nil {
 			r.err = r.content.borrow(decoder)
 		}
-		if failed == nil {
-			if failed = each(r); failed != nil {
-				cancel()
-			}
+		if failed = each(r); failed != nil {
+			cancel()
 		}
 		if r.content != nil {
 			r.content.Close()
@@ -132,92 +144,150 @@ func openObjects(ctx context.Context, store Store, objects []Object, each func(*
 	return failed
 }
 
-// ReadEvents calls each for the revisions after one and up to another, which the objects contain. It returns an error if one is missing.
+// ReadEvents calls each for the revisions after one and up to another, which the objects contain, a
+// large one in parts. It returns an error if one is missing.
 func ReadEvents(ctx context.Context, store Store, objects []Object, after, until int64, each func(Revision) error) error {
-	return readEvents(ctx, store, objects, after, until, false, each)
+	return readRange(ctx, store, objects, after, until, func(r *request, after int64) (int64, error) { return r.read(after, until, each) })
 }
 
-func readEvents(ctx context.Context, store Store, objects []Object, after, until int64, inParts bool, each func(Revision) error) error {
+// scanEvents is [ReadEvents] without decoding. It can deliver damage before it returns the error.
+func (p *Plan) scanEvents(ctx context.Context, after int64, each func(*change) error) error {
+	return readRange(ctx, p.Store, objectsAfter(p.Events, p.Folder, after), after, p.Revision,
+		func(r *request, after int64) (int64, error) { return r.scan(after, p.Revision, each) })
+}
+
+// objectsAfter omits the objects that end before a revision. Each is named by its first one.
+func objectsAfter(events []Object, folder string, revision int64) []Object {
+	for len(events) > 1 && events[1].Name <= eventsName(folder, revision+1) {
+		events = events[1:]
+	}
+	return events
+}
+
+func readRange(ctx context.Context, store Store, objects []Object, after, until int64, read func(r *request, after int64) (int64, error)) error {
 	err := readObjects(ctx, store, objects, func(r *request) (err error) {
-		r.inParts = inParts
-		after, err = r.read(after, until, each)
+		after, err = read(r, after)
 		return err
 	})
 	if err == nil && after < until {
-		err = fmt.Errorf("%w: revision %d is missing", ErrDamaged, after+1)
+		err = missingRevision(after + 1)
 	}
 	return err
 }
 
-// read returns the last revision that it has handed on.
+func missingRevision(revision int64) error {
+	return fmt.Errorf("%w: revision %d is missing", ErrDamaged, revision)
+}
+
+// read decodes the changes of [request.scan].
 func (r *request) read(after, until int64, each func(Revision) error) (int64, error) {
-	if after < until && (r.header.First > after+1 || r.header.Gap && r.header.Last > after) {
-		return after, fmt.Errorf("%w: revision %d is missing", ErrDamaged, after+1)
-	}
-	in := bufio.NewReader(r.content)
-	current := Revision{Header: &r.header}
-	hand := func(isLast bool) error {
-		if current.Revision <= after || current.Revision > until {
-			return nil
-		}
-		if current.Revision != after+1 {
-			return fmt.Errorf("%w: revision %d is missing", ErrDamaged, after+1)
-		}
-		if isLast {
-			after = current.Revision
-		}
-		return each(current)
-	}
-	var buffer []byte
-	for {
-		e, err := readEvent(in, &buffer)
-		if errors.Is(err, io.EOF) {
-			if !r.header.Gap && current.Revision != r.header.Last {
-				return after, fmt.Errorf("%w: the changes end at revision %d instead of %d", ErrDamaged, current.Revision, r.header.Last)
+	var part Revision
+	size := 0
+	last, err := r.scan(after, until, func(c *change) error {
+		if isFull := len(part.Events) == partEvents || size > partBytes; c.revision != part.Revision || isFull {
+			if len(part.Events) > 0 {
+				if err := each(part); err != nil {
+					return err
+				}
 			}
-			err = hand(true)
-			return after, err
+			part, size = Revision{Revision: c.revision, Header: c.header, offset: c.position}, 0
+		}
+		e := &mvccpb.Event{}
+		if err := proto.Unmarshal(c.event, e); err != nil {
+			return fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
+		part.Events = append(part.Events, e)
+		size += len(c.event)
+		return nil
+	})
+	if err == nil && len(part.Events) > 0 {
+		err = each(part)
+	}
+	return last, err
+}
+
+// change is an encoded event. It is valid until the next one is read.
+type change struct {
+	revision int64
+	position int    // within the revision
+	event    []byte // an mvccpb.Event
+	kv       []byte // its mvccpb.KeyValue
+	header   *EventsHeader
+}
+
+// The fields of an encoded mvccpb.Event.
+const (
+	typeField protowire.Number = 1
+	kvField   protowire.Number = 2
+)
+
+func (c *change) isDeletion() bool { return numberIn(c.event, typeField) == int64(mvccpb.Event_DELETE) }
+
+// key returns the key of the change in etcd's database.
+func (c *change) key() []byte { return recordKey(c.revision, int64(c.position), c.isDeletion()) }
+
+// appendRecord appends what etcd has stored for the change (mvcc/kvstore_txn.go put, delete).
+func (c *change) appendRecord(to []byte) []byte {
+	if c.isDeletion() {
+		return protowire.AppendBytes(protowire.AppendTag(to, keyField, protowire.BytesType), keyOf(c.kv))
+	}
+	return append(to, c.kv...)
+}
+
+// scan calls each for the changes after a revision and up to another. It returns the last revision.
+func (r *request) scan(after, until int64, each func(*change) error) (int64, error) {
+	if after < until && (r.header.First > after+1 || r.header.Gap && r.header.Last > after) {
+		return after, missingRevision(after + 1)
+	}
+	in, last := bufio.NewReader(r.content), after
+	for c := (&change{header: &r.header}); ; {
+		err := readEvent(in, &c.event)
+		if errors.Is(err, io.EOF) {
+			if !r.header.Gap && c.revision != r.header.Last {
+				return last, fmt.Errorf("%w: the changes end at revision %d instead of %d", ErrDamaged, c.revision, r.header.Last)
+			}
+			return last, nil
 		}
 		if err != nil {
-			return after, r.content.explain(err)
+			return last, r.content.explain(err)
 		}
-		if revision := e.GetKv().GetModRevision(); revision != current.Revision {
-			err = hand(true)
-			current = Revision{Revision: revision, Header: &r.header}
-		} else if r.inParts && len(current.Events) == partEvents {
-			err = hand(false)
-			current.offset, current.Events = current.offset+partEvents, nil
+		c.kv = bytesIn(c.event, kvField)
+		c.position++
+		if revision := numberIn(c.kv, revisionField); revision != c.revision {
+			c.revision, c.position = revision, 0
 		}
-		if err != nil {
-			return after, err
+		if c.revision <= after || c.revision > until {
+			continue
 		}
-		current.Events = append(current.Events, e)
+		if c.position == 0 && c.revision != last+1 {
+			return last, missingRevision(last + 1)
+		}
+		last = c.revision
+		if err := each(c); err != nil {
+			return last, err
+		}
 	}
 }
 
-func readEvent(in *bufio.Reader, buffer *[]byte) (*mvccpb.Event, error) {
+func readEvent(in *bufio.Reader, buffer *[]byte) error {
 	size, err := binary.ReadUvarint(in)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if size > longestEvent {
-		return nil, fmt.Errorf("%w: an event is too long", ErrDamaged)
+		return fmt.Errorf("%w: an event is too long", ErrDamaged)
 	}
 	for *buffer = (*buffer)[:0]; len(*buffer) < int(size); { // in steps, because a damaged length can be huge
 		has := len(*buffer)
 		more := min(int(size)-has, 1<<20)
 		*buffer = slices.Grow(*buffer, more)[:has+more]
 		if _, err := io.ReadFull(in, (*buffer)[has:]); errors.Is(err, io.EOF) {
-			return nil, io.ErrUnexpectedEOF
+			return io.ErrUnexpectedEOF
 		} else if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	e := &mvccpb.Event{}
-	if err := proto.Unmarshal(*buffer, e); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	return e, nil
+	return nil
 }
 
 // longestEvent is far above etcd's limit of a request, which is 1.5 MiB by default.

@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	bolt "go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // These bound a replay. Tests change them.
@@ -28,38 +26,30 @@ const fillPercent = 0.9
 // storedSize is the space that a record of some bytes takes in a new file, with bbolt's header.
 func storedSize(bytes int) int64 { return int64(float64(bytes+16) / fillPercent) }
 
-// openOptions are those of etcd (storage/backend/backend.go), and without fsync until the end.
-var openOptions = &bolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bolt.FreelistMapType}
+// openOptions leave the fsync to the end. They store the list of free pages, without which each
+// later step, and etcd's start, would first read all pages.
+var openOptions = &bolt.Options{NoSync: true, NoGrowSync: true, FreelistType: bolt.FreelistMapType}
 
-// appender writes events into etcd's database, as etcd itself has stored them (mvcc/kvstore_txn.go
-// put, delete).
+// appender writes changes into etcd's database.
 type appender struct {
 	leases replayedLeases
-	size   int // of the records so far
+	size   int    // the weight of the transaction
+	buffer []byte // has its records, which bbolt does not copy until it commits
 }
 
-func (a *appender) append(keys *bolt.Bucket, r Revision) error {
-	keys.FillPercent = fillPercent
-	if err := a.leases.learn(r.Header); err != nil {
+func (a *appender) append(keys *bolt.Bucket, c *change) error {
+	if err := a.leases.see(c); err != nil {
 		return err
 	}
-	for i, e := range r.Events {
-		kv, deleted := e.GetKv(), e.GetType() == mvccpb.Event_DELETE
-		if deleted {
-			kv = &mvccpb.KeyValue{Key: kv.GetKey()}
-		}
-		record, err := proto.Marshal(kv)
-		if err != nil {
-			return err
-		}
-		key := recordKey(r.Revision, int64(r.offset+i), deleted)
-		if err := keys.Put(key, record); err != nil {
-			return err
-		}
-		a.size += weight(key, record)
-		a.leases.areUsed = a.leases.areUsed || kv.GetLease() != 0
+	if len(a.buffer)+len(c.kv) > cap(a.buffer) { // growing it would keep every earlier copy too
+		a.buffer = make([]byte, 0, max(batchBytes, len(c.kv))+batchBytes/2)
 	}
-	return nil
+	start := len(a.buffer)
+	a.buffer = c.appendRecord(a.buffer)
+	key, record := c.key(), a.buffer[start:]
+	a.size += weight(key, record)
+	keys.FillPercent = fillPercent
+	return keys.Put(key, record)
 }
 
 // replay appends events to a draft, and compacts it whenever it has grown, as the cluster did.
@@ -78,28 +68,32 @@ func (p *Plan) replay(ctx context.Context, d *draft) error {
 		return fmt.Errorf("%w: open the snapshot: %w", ErrDamaged, err)
 	}
 	defer db.Close()
-	if err := forgetDowngrade(db); err != nil {
-		return err
-	}
+	db.NoFreelistSync = true // until the last commit, because it can be long
 	r := &replay{draft: d, db: db, appender: appender{leases: newReplayedLeases(p.Base.Revision)}}
 	defer r.rollback()
-	err = readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(next Revision) error {
-		d.progress.report("apply the changes", next.Revision-p.Base.Revision, p.Revision-p.Base.Revision)
-		return r.apply(next)
+	err = p.scanEvents(ctx, p.Base.Revision, func(c *change) error {
+		if c.position == 0 {
+			d.progress.report("apply the changes", c.revision-p.Base.Revision, p.Revision-p.Base.Revision)
+		}
+		return r.apply(c)
 	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.finish(), db.Close())
+	if err := r.finish(); err != nil {
+		return err
+	}
+	db.NoFreelistSync = false
+	return errors.Join(forgetDowngrade(db), db.Close())
 }
 
-func (r *replay) apply(next Revision) error {
-	if isAtStop := len(r.stops) > 0 && r.stops[0].Revision < next.Revision; r.tx == nil || isAtStop || r.size >= batchBytes {
-		if err := r.begin(next.Revision); err != nil {
+func (r *replay) apply(c *change) error {
+	if isAtStop := len(r.stops) > 0 && r.stops[0].Revision < c.revision; r.tx == nil || isAtStop || r.size >= batchBytes {
+		if err := r.begin(c.revision); err != nil {
 			return err
 		}
 	}
-	return r.append(r.keys, next)
+	return r.append(r.keys, c)
 }
 
 // begin ends the transaction, and starts one for a revision. Parts of that may be written already.
@@ -119,12 +113,13 @@ func (r *replay) begin(revision int64) (err error) {
 	if r.tx, err = r.db.Begin(true); err != nil {
 		return err
 	}
-	r.keys, r.size = r.tx.Bucket(keyBucket), 0
+	r.keys = r.tx.Bucket(keyBucket)
+	r.size, r.buffer = 0, r.buffer[:0]
 	return nil
 }
 
 // compactIfDue reads all records each time, so the database must grow by a part of its size in
-// between. It may double while that leaves space for the copy of [DropHistory].
+// between. It may triple while that leaves space for the copy of [DropHistory].
 func (r *replay) compactIfDue(revision int64) error {
 	used, size, err := r.usage()
 	if err != nil || used < r.compactAt && !r.leases.areMany() {
@@ -139,7 +134,7 @@ func (r *replay) compactIfDue(revision int64) error {
 		}
 	}
 	affordable := (size+freeSpace(r.file, r.spare))/3 - used
-	r.compactAt = used + max(used/8+int64(batchBytes), min(used+freeGrowth, affordable))
+	r.compactAt = used + max(used/8+int64(batchBytes), min(2*used+freeGrowth, affordable))
 	return nil
 }
 
@@ -208,7 +203,7 @@ func (p *Plan) Continue(ctx context.Context, path string, after int64) error {
 	if err := rest.findEvents(ctx, snapshots, p.Revision+1, Target{Revision: p.Revision}); err != nil {
 		return err
 	}
-	db, err := bolt.Open(path, 0o600, &bolt.Options{NoFreelistSync: true, FreelistType: bolt.FreelistMapType})
+	db, err := bolt.Open(path, 0o600, &bolt.Options{FreelistType: bolt.FreelistMapType})
 	if err != nil {
 		return err
 	}
@@ -220,11 +215,11 @@ func (p *Plan) Continue(ctx context.Context, path string, after int64) error {
 // replace when it starts, because its compaction is then unfinished.
 func (p *Plan) appendTo(ctx context.Context, tx *bolt.Tx) error {
 	a, keys := appender{leases: newReplayedLeases(p.Base.Revision)}, tx.Bucket(keyBucket)
-	err := readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(r Revision) error {
+	err := p.scanEvents(ctx, p.Base.Revision, func(c *change) error {
 		if a.size > mostContinued {
 			return fmt.Errorf("more than %d MiB were written after revision %d", mostContinued>>20, p.Base.Revision)
 		}
-		return a.append(keys, r)
+		return a.append(keys, c)
 	})
 	if err != nil {
 		return err

@@ -30,6 +30,11 @@ func newReplayedLeases(after int64) replayedLeases {
 	return replayedLeases{after: after, ttls: map[int64]int64{}}
 }
 
+func (l *replayedLeases) see(c *change) error {
+	l.areUsed = l.areUsed || numberIn(c.kv, leaseField) != 0
+	return l.learn(c.header)
+}
+
 func (l *replayedLeases) learn(h *EventsHeader) error {
 	if h == l.header {
 		return nil

@@ -157,11 +157,12 @@ func TestRestore_CreatesLeasesThatTheArchiveLacks(t *testing.T) {
 	a := &replay{draft: &draft{file: file}, db: db, appender: appender{leases: newReplayedLeases(501)}}
 	for i, leases := range []map[string]int64{nil, {"8": 600}, {"8": 0}} { // the last had ended before its writer could ask
 		revision := int64(502 + i)
-		events := []*mvccpb.Event{
-			{Kv: &mvccpb.KeyValue{Key: []byte("a"), ModRevision: revision, Lease: 7}}, {Kv: &mvccpb.KeyValue{Key: []byte("b"), ModRevision: revision, Lease: 8}},
-		}
-		if err := a.apply(Revision{Revision: revision, Events: events[:min(i, 1)+1], Header: &EventsHeader{Leases: leases}}); err != nil {
-			t.Fatal(err)
+		header := &EventsHeader{Leases: leases}
+		for position, key := range []string{"a", "b"}[:min(i, 1)+1] {
+			kv, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key), ModRevision: revision, Lease: int64(7 + position)})
+			if err := errors.Join(err, a.apply(&change{revision: revision, position: position, kv: kv, header: header})); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	if err := errors.Join(a.finish(), db.Close()); err != nil {

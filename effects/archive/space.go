@@ -10,9 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // etcdShare is the part of a disk that large temporary files leave free: etcd exits if its disk is full.
@@ -116,19 +113,17 @@ func (p *Plan) explainSpace(ctx context.Context, dir string, err error) error {
 // new value to be as large as the old one, and a deleted one as the mean of all.
 func (p *Plan) growth(ctx context.Context) (most int64) {
 	var now, written, puts int64
-	_ = readEvents(ctx, p.Store, p.Events, p.Base.Revision, p.Revision, true, func(r Revision) error {
-		for _, e := range r.Events {
-			if e.GetType() == mvccpb.Event_DELETE {
-				now -= written / max(1, puts)
-				continue
-			}
-			size := storedSize(len(recordKey(0, 0, false)) + proto.Size(e.GetKv()))
-			written += size
-			puts++
-			if e.GetKv().GetVersion() == 1 {
-				now += size
-				most = max(most, now)
-			}
+	_ = p.scanEvents(ctx, p.Base.Revision, func(c *change) error {
+		if c.isDeletion() {
+			now -= written / max(1, puts)
+			return nil
+		}
+		size := storedSize(len(c.key()) + len(c.kv))
+		written += size
+		puts++
+		if numberIn(c.kv, versionField) == 1 {
+			now += size
+			most = max(most, now)
 		}
 		return nil
 	})

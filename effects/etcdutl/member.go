@@ -136,8 +136,7 @@ func (d *database) apply(own states.MinorVersion, requests [][]byte) error {
 	if err := errors.Join(os.Rename(databaseOf(data), d.path), os.RemoveAll(dir)); err != nil {
 		return err
 	}
-	found, err := archive.Inspect(d.path, 1)
-	d.revision = found.Revision
+	d.revision, err = archive.RevisionOf(d.path)
 	return err
 }
 

@@ -36,6 +36,6 @@ func revisionOf(path string) int64 {
 	if _, err := archive.CheckFile(path); err != nil {
 		return 0
 	}
-	database, _ := archive.Inspect(path, 1)
-	return database.Revision
+	revision, _ := archive.RevisionOf(path)
+	return revision
 }
