@@ -32,6 +32,7 @@ type head struct {
 	tail  string // of the events of the last revision; empty if no object contains it
 	// complete is a second in Unix time: what follows was written after it began.
 	complete int64
+	size     int64 // of the events of the last object, uncompressed; 0 if they were not read
 }
 
 // events is what the goroutine of the events knows.
@@ -69,6 +70,7 @@ type pending struct {
 	leases      map[string]int64
 	tail        []byte // the events of the last revision; hashed only when needed, which saves a pass over all others
 	complete    int64  // as in head
+	plain       int64  // the size of the events, uncompressed
 }
 
 // Events archives the events of the watch until the context ends. It is for callers that run [Writer.Snapshots] by themselves.
@@ -414,6 +416,7 @@ func (w *Writer) keep(records []byte, mark Mark) error {
 		return fmt.Errorf("buffer the changes on disk: %w", err)
 	}
 	p.last, p.tail = mark.Revision, records
+	p.plain += int64(len(records))
 	if len(p.times) == 0 || p.times[len(p.times)-1].Second < mark.Second {
 		p.times = append(p.times, mark)
 	}
@@ -488,7 +491,7 @@ func (w *Writer) flush(ctx context.Context) error {
 	w.retry.reset()
 	w.yields.reset()
 	w.sent = nil
-	w.head = head{last: p.last, since: w.head.since, sum: o.sum(), tail: h.Tail, complete: h.complete()}
+	w.moveHead(head{last: p.last, since: w.head.since, sum: o.sum(), tail: h.Tail, complete: h.complete(), size: p.plain})
 	if w.head.last < w.began {
 		now = time.Time{} // still catching up
 	}
@@ -536,7 +539,7 @@ func (w *Writer) advance(ctx context.Context) error {
 		case err != nil:
 			return fmt.Errorf("read %s: %w", name, err)
 		}
-		w.head = end
+		w.moveHead(end)
 		if slices.Contains(w.sent, end.sum) { // there is no other writer: the response was lost
 			w.yields.reset()
 			w.retry.reset()

@@ -71,7 +71,13 @@ func (t *trail) read(ctx context.Context, store Store, name string) (head, error
 		return end, nil
 	}
 	r.content = content
-	if _, err = r.read(h.First-1, h.Last, t.add); err == nil || errors.Is(err, errInterrupted) || ctx.Err() != nil {
+	_, err = r.read(h.First-1, h.Last, func(part Revision) error {
+		for _, e := range part.Events {
+			end.size += int64(proto.Size(e))
+		}
+		return t.add(part)
+	})
+	if err == nil || errors.Is(err, errInterrupted) || ctx.Err() != nil {
 		return end, err
 	}
 	*t = trailOf(h) // its events are damaged, which is reported elsewhere
@@ -253,6 +259,7 @@ type end struct {
 	head
 	trail
 	snapshots []Snapshot
+	volume    volume
 	// isEndUnproven is set if the cluster has older keys or an older snapshot, and nothing is left that
 	// could show whether it has the last revision.
 	isEndUnproven bool
@@ -287,13 +294,16 @@ func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
 		size += objects[first].Size
 	}
 	intact := *e
+	var read volume
 	for _, o := range objects[first:] {
 		if e.head, err = e.read(ctx, store, o.Name); err == nil {
 			intact = *e
 		} else if !errors.Is(err, ErrDamaged) {
 			return e, fmt.Errorf("read the end of the archive: %w", err)
 		}
+		read = append(read, stretch{e.last, e.size})
 	}
+	intact.volume = estimateVolume(objects, read)
 	return &intact, err // the last object has the end
 }
 

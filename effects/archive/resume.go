@@ -204,6 +204,7 @@ func (w *Writer) enter(ctx context.Context, cluster uint64, e *end) error {
 	}
 	w.phase, w.cluster, w.folder, w.head, w.newest = proven, cluster, e.folder, e.head, newest
 	w.level, w.ahead = time.Time{}, State{}
+	w.volume = e.volume.after(newest.Revision)
 	return nil
 }
 

@@ -119,6 +119,8 @@ func (w *Writer) due(state State) (why, dir string) {
 			return "the last one is old", keptDir
 		}
 		return "the last one is old", hourlyDir
+	case w.isOutweighed() && !now.Before(w.rest) && w.problems[ofEvents] == nil:
+		return "a restore would replay many changes", hourlyDir
 	}
 	return "", ""
 }
@@ -128,6 +130,7 @@ type newest struct {
 	Snapshot
 	kept Snapshot // the newest that never expires
 	auth auth     // in the kept one
+	size int64    // of the newest, uncompressed; 0 if it cannot be read
 	all  []Snapshot
 }
 
@@ -152,6 +155,13 @@ func newestOf(ctx context.Context, store Store, snapshots []Snapshot, now time.T
 	if errors.Is(err, ErrDamaged) {
 		n.kept, err = Snapshot{}, nil
 	}
+	if err == nil && !n.Kept {
+		h = SnapshotHeader{}
+		if _, err = header(ctx, store, n.Name, &h); isUnreadable(err) { // no restore needs it
+			err = nil
+		}
+	}
+	n.size = h.Size
 	return n, err
 }
 
@@ -170,6 +180,7 @@ func (w *Writer) learn(ctx context.Context) error {
 	defer w.mu.Unlock()
 	if w.facts.Folder == folder {
 		w.newest = newest
+		w.volume = w.volume.after(newest.Revision)
 	}
 	return nil
 }
