@@ -66,6 +66,8 @@ type Verification struct {
 	Damage   string    // how the archive differed from the cluster; empty if it did not
 	Failed   time.Time // when this instance last failed to verify it; zero after a success
 	Error    string    // why it failed
+	// FailingSince is when the first attempt began that has failed since the last success of any instance.
+	FailingSince time.Time
 }
 
 // Earlier is what the archives have from before this group. It is read only while there is no claim.

@@ -72,7 +72,7 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"join":           (*goldenCase).join,           // join none | join held by i-b | join held | join added i-d
 	"zone":           (*goldenCase).zone,           // zone none (not configured) | zone unread | zone nothing | zone published: i-a, i-b
 	"record":         (*goldenCase).record,         // record releaseetcd A 60: 10.0.0.1, 10.0.0.2 (the set exists) | record releaseetcd A (it does not) | record releaseetcd A alias
-	"verified":       (*goldenCase).verified,       // verified never | 7h ago running | 7h ago damaged: DAMAGE | 7h ago failed 5m: ERROR
+	"verified":       (*goldenCase).verified,       // verified never | 7h ago running | 7h ago damaged: DAMAGE | 7h ago failed 5m since 35m: ERROR | unread failed 5m: ERROR
 	"archive":        (*goldenCase).archive,        // archive none | stopped | finished | running for 2m complete 90s at 5000 old 4000 compacted 3000: ERROR | restoring: 42% | unrestored: ERROR | staged: TOKEN | unstaged: ERROR
 	"mark":           (*goldenCase).mark,           // mark 6m ago (of cluster 7) | 6m ago of cluster 9 | none (each was read now) | fails ERROR (the last result stays) | unread
 	"refused":        (*goldenCase).refused,        // refused WHY (the settings of the operator, by etcd)
@@ -408,7 +408,7 @@ func (d *goldenCase) mark(rest string) error {
 func (d *goldenCase) verified(rest string) error {
 	state, text, _ := strings.Cut(rest, ": ")
 	words := strings.Fields(state)
-	last := Verification{Known: true}
+	last := Verification{Known: words[0] != "unread"}
 	for i := 0; i+1 < len(words); i++ {
 		since, err := time.ParseDuration(words[i])
 		if err == nil && words[i+1] == "ago" {
@@ -416,6 +416,10 @@ func (d *goldenCase) verified(rest string) error {
 		}
 		if since, err = time.ParseDuration(words[i+1]); err == nil && words[i] == "failed" {
 			last.Failed, last.Error = d.o.Now.Add(-since), text
+			last.FailingSince = last.Failed
+		}
+		if err == nil && words[i] == "since" {
+			last.FailingSince = d.o.Now.Add(-since)
 		}
 	}
 	switch words[len(words)-1] {
