@@ -39,7 +39,7 @@ type head struct {
 type events struct {
 	head     head
 	others   *trail   // what other writers have added, and the cluster has not been compared with; nil: nothing
-	gapAfter int64    // the revision after which events are lost: compacted, or dropped from the spool
+	gapAfter int64    // the revision after which events are lost: compacted, too large, or dropped from the spool
 	pending  *pending // received, but not archived
 	sent     []string // checksums of the headers of objects that may be in the store, because a request has failed
 	flushAt  time.Time
@@ -68,9 +68,9 @@ type pending struct {
 	first, last int64
 	times       []Mark
 	leases      map[string]int64
-	tail        []byte // the events of the last revision; hashed only when needed, which saves a pass over all others
-	complete    int64  // as in head
-	plain       int64  // the size of the events, uncompressed
+	tail        tailSum
+	complete    int64 // as in head
+	plain       int64 // the size of the events, uncompressed
 }
 
 // Events archives the events of the watch until the context ends. It is for callers that run [Writer.Snapshots] by themselves.
@@ -139,7 +139,7 @@ func (w *Writer) follow(ctx context.Context) error {
 	}
 	from, tail := w.received(), w.head.tail
 	if w.pending != nil {
-		tail = checksum(w.pending.tail)
+		tail = w.pending.tail.String()
 	}
 	if tail == "" || w.phase == proven {
 		tail = ""
@@ -161,7 +161,7 @@ func (w *Writer) follow(ctx context.Context) error {
 // giveUp drops what another attempt cannot continue.
 func (w *Writer) giveUp(ctx context.Context, err error) error {
 	switch {
-	case errors.Is(err, ErrCompacted), errors.Is(err, errRevisionGap): // the pending events are good
+	case errors.Is(err, ErrCompacted), errors.Is(err, ErrTooLarge), errors.Is(err, errRevisionGap): // the pending events are good
 		w.gapAfter = w.received()
 		w.become(advancing)
 	case errors.Is(err, errSpool):
@@ -349,7 +349,7 @@ func (s *session) markOf(revision int64, now time.Time) (m Mark, complete int64)
 // add checks that no revision is missing, and keeps the events for the next object.
 func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 	now := s.Clock.Now()
-	if err := s.look(ctx, list); err != nil {
+	if err := s.look(ctx, list, s.received()); err != nil {
 		return err
 	}
 	// The cluster is asked only after these events are kept: it may be lost by now.
@@ -359,40 +359,25 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 		restIsLate()
 	}
 	for len(list) > 0 {
-		revision, n := list[0].GetKv().GetModRevision(), oneRevision(list)
-		records, err := encode(list[:n])
+		var err error
+		switch revision, last := list[0].GetKv().GetModRevision(), s.received(); {
+		case s.compare != "" && revision == last:
+			list, err = s.compareFirst(ctx, list)
+		case revision != last+1:
+			err = fmt.Errorf("revision %d came after %d: %w", revision, last, errRevisionGap)
+		default:
+			list, err = s.keepFirst(ctx, list, now)
+		}
 		if err != nil {
 			return err
-		}
-		last := s.received()
-		switch {
-		case s.compare != "" && revision == last:
-			if checksum(records) != s.compare {
-				return fmt.Errorf("%w: revision %d differs", errDiverged, revision)
-			}
-		case revision != last+1:
-			return fmt.Errorf("revision %d came after %d: %w", revision, last, errRevisionGap)
-		default:
-			mark, complete := s.markOf(revision, now)
-			if err := s.keep(records, mark); err != nil {
-				return err
-			}
-			s.pending.complete = complete
-			s.heard = now
-			for _, e := range list[:n] {
-				if id := e.GetKv().GetLease(); s.leases.see(e) {
-					s.pending.leases[strconv.FormatInt(id, 10)] = s.ttls[id]
-				}
-			}
 		}
 		if s.compare != "" {
 			s.compare = ""
 			s.become(streaming)
 		}
-		if revision == s.began && revision < newest && !s.wasPrompt() {
+		if revision := s.received(); revision == s.began && revision < newest && !s.wasPrompt() {
 			restIsLate()
 		}
-		list = list[n:]
 	}
 	clear(s.ttls)
 	if newest == s.began {
@@ -401,7 +386,55 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 	return nil
 }
 
-// keep adds the revision of a mark to the next object.
+// compareFirst compares the first revision of a list with the archive's last, and returns the others.
+func (s *session) compareFirst(ctx context.Context, list []*mvccpb.Event) ([]*mvccpb.Event, error) {
+	first, rest, err := takeTrace(ctx, s.watch, list)
+	if err == nil && first.sum != s.compare {
+		err = fmt.Errorf("%w: revision %d differs", errDiverged, first.revision)
+	}
+	return rest, err
+}
+
+// keepFirst adds the first revision of a list to the next object, and returns the others.
+func (s *session) keepFirst(ctx context.Context, list []*mvccpb.Event, now time.Time) ([]*mvccpb.Event, error) {
+	revision := list[0].GetKv().GetModRevision()
+	mark, complete := s.markOf(revision, now)
+	rest, err := takeRevision(ctx, s.watch, list, func(part []*mvccpb.Event) error {
+		if s.received() == revision { // a later part, which the list lacks
+			if err := s.look(ctx, part, revision-1); err != nil {
+				return err
+			}
+		}
+		return s.keepPart(part, mark)
+	})
+	if err != nil {
+		if s.received() == revision { // no object may end within a revision, so the next watch starts over
+			s.drop()
+		}
+		return nil, err
+	}
+	s.pending.complete = complete
+	s.heard = now
+	return rest, nil
+}
+
+func (s *session) keepPart(part []*mvccpb.Event, mark Mark) error {
+	records, err := encode(part)
+	if err != nil {
+		return err
+	}
+	if err := s.keep(records, mark); err != nil {
+		return err
+	}
+	for _, e := range part {
+		if id := e.GetKv().GetLease(); s.leases.see(e) {
+			s.pending.leases[strconv.FormatInt(id, 10)] = s.ttls[id]
+		}
+	}
+	return nil
+}
+
+// keep adds the revision of a mark to the next object, or its next part.
 func (w *Writer) keep(records []byte, mark Mark) error {
 	if w.pending == nil {
 		b, err := newBody(w.Temp)
@@ -415,7 +448,11 @@ func (w *Writer) keep(records []byte, mark Mark) error {
 		w.drop() // it may end anywhere
 		return fmt.Errorf("buffer the changes on disk: %w", err)
 	}
-	p.last, p.tail = mark.Revision, records
+	if p.last != mark.Revision {
+		p.last = mark.Revision
+		p.tail = tailSum{}
+	}
+	p.tail.add(records)
 	p.plain += int64(len(records))
 	if len(p.times) == 0 || p.times[len(p.times)-1].Second < mark.Second {
 		p.times = append(p.times, mark)
@@ -427,10 +464,9 @@ func (w *Writer) keep(records []byte, mark Mark) error {
 // mostMarks is how many leases or seconds the header of an object may have. It must fit into longestHeader.
 const mostMarks = 1_000_000
 
-// look asks for the TTLs of new leases, which events do not carry. It asks for those of all revisions at once: clients can create thousands of
+// look asks for the TTLs of the new leases after a revision, which events do not carry. It asks for those of all revisions at once: clients can create thousands of
 // leases a second, and one request after the other would take longer. What it has learned before an error is not asked again.
-func (s *session) look(ctx context.Context, list []*mvccpb.Event) error {
-	last := s.received()
+func (s *session) look(ctx context.Context, list []*mvccpb.Event, last int64) error {
 	news := list[:0:0]
 	for _, e := range list {
 		if e.GetKv().GetModRevision() > last {
@@ -465,7 +501,7 @@ func (w *Writer) flush(ctx context.Context) error {
 	}
 	h := &EventsHeader{
 		Format: Version, Cluster: clusterOf(w.folder), First: p.first, Last: p.last, Since: w.head.since,
-		Times: p.times, Leases: p.leases, Previous: w.head.sum, Tail: checksum(p.tail), Body: body,
+		Times: p.times, Leases: p.leases, Previous: w.head.sum, Tail: p.tail.String(), Body: body,
 	}
 	if p.complete < h.complete() {
 		h.Complete = p.complete
@@ -555,28 +591,25 @@ func (w *Writer) keepRest() error {
 	}
 	w.pending = nil
 	defer p.Close()
-	written := map[int64]string{}
-	for _, one := range w.others.revisions {
-		written[one.revision] = one.sum
-	}
+	var own trail
 	err := p.revisions(func(r Revision) error {
+		if r.Revision <= w.head.last {
+			return own.add(r)
+		}
 		records, err := encode(r.Events)
 		if err != nil {
 			return err
 		}
-		if r.Revision > w.head.last {
-			mark := r.Header.markOf(r.Revision)
-			mark.Revision = r.Revision
-			if mark.After > 0 { // the other writer may know better
-				mark.After = max(mark.After, w.head.complete)
-			}
-			return w.keep(records, mark)
+		mark := r.Header.markOf(r.Revision)
+		mark.Revision = r.Revision
+		if mark.After > 0 { // the other writer may know better
+			mark.After = max(mark.After, w.head.complete)
 		}
-		if sum := written[r.Revision]; sum != "" && sum != checksum(records) {
-			return fmt.Errorf("%w: revision %d differs", errDiverged, r.Revision)
-		}
-		return nil
+		return w.keep(records, mark)
 	})
+	if err == nil {
+		err = w.others.agrees(&own)
+	}
 	if w.pending != nil {
 		w.pending.complete = p.complete
 		maps.Copy(w.pending.leases, p.leases)
@@ -598,7 +631,7 @@ func (p *pending) revisions(each func(Revision) error) error {
 	if err != nil {
 		return fmt.Errorf("buffer the changes on disk: %w", err)
 	}
-	r := request{content: &content{raw: io.NopCloser(io.NewSectionReader(p.file, 0, p.size)), sum: sha256.New(), want: &sum}}
+	r := request{inParts: true, content: &content{raw: io.NopCloser(io.NewSectionReader(p.file, 0, p.size)), sum: sha256.New(), want: &sum}}
 	defer r.content.Close()
 	r.header.First, r.header.Last, r.header.Times = p.first, p.last, p.times
 	_, err = r.read(p.first-1, p.last, each)

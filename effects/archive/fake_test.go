@@ -208,6 +208,8 @@ type fakeWatch struct {
 
 func (w *fakeWatch) Close() {}
 
+func (w *fakeWatch) Continues() bool { return false }
+
 func (w *fakeWatch) Next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event, error) {
 	timeout := time.After(wait)
 	for {

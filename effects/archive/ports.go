@@ -18,6 +18,8 @@ var (
 	ErrNotFound = errors.New("there is no such object")
 	// ErrCompacted is returned by [Watch.Next] if the revisions to begin with were compacted.
 	ErrCompacted = errors.New("the revisions are compacted")
+	// ErrTooLarge is returned by [Watch.Next] if the next revisions do not fit into its memory.
+	ErrTooLarge = errors.New("etcd has sent too many changes at once")
 )
 
 // Etcd is the cluster that is archived.
@@ -48,8 +50,11 @@ type State struct {
 
 // Watch is a watch on all keys.
 type Watch interface {
-	// Next returns the events of one or more whole revisions, or none if none arrive within the time.
+	// Next returns the events of one or more revisions, or none if none arrive within the time.
 	Next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event, error)
+	// Continues reports whether the last revision that Next has returned has more events. The next
+	// call then returns only events of that revision. See [Part].
+	Continues() bool
 	Close()
 }
 

@@ -107,19 +107,34 @@ func (t *trail) add(r Revision) error {
 	return err
 }
 
-func traceOf(revision int64, events []*mvccpb.Event) (trace, error) {
-	one := trace{revision: revision}
-	err := one.add(sha256.New(), events)
-	return one, err
+// agrees returns [errDiverged] if a revision differs that both trails have.
+func (t *trail) agrees(other *trail) error {
+	sums := map[int64]string{}
+	for _, one := range t.revisions {
+		sums[one.revision] = one.sum
+	}
+	for _, one := range other.revisions {
+		if sum := sums[one.revision]; sum != "" && sum != one.sum {
+			return fmt.Errorf("%w: revision %d differs", errDiverged, one.revision)
+		}
+	}
+	return nil
+}
+
+// takeTrace is [takeRevision] for the trace of that revision.
+func takeTrace(ctx context.Context, watch Watch, list []*mvccpb.Event) (first trace, rest []*mvccpb.Event, err error) {
+	first.revision = list[0].GetKv().GetModRevision()
+	sum := sha256.New()
+	rest, err = takeRevision(ctx, watch, list, func(part []*mvccpb.Event) error { return first.add(sum, part) })
+	return first, rest, err
 }
 
 // add adds events to a trace, and to its checksum.
 func (t *trace) add(sum hash.Hash, events []*mvccpb.Event) error {
-	const perEvent = 200
 	records, err := encode(events)
 	sum.Write(records)
 	t.sum = hex.EncodeToString(sum.Sum(nil))
-	t.memory += int64(len(records) + perEvent*len(events))
+	t.memory += int64(len(records) + eventMemory*len(events))
 	t.deletes = t.deletes || slices.ContainsFunc(events, func(e *mvccpb.Event) bool { return e.GetType() == mvccpb.Event_DELETE })
 	return err
 }
@@ -137,17 +152,24 @@ func digest(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
 	list := slices.DeleteFunc(slices.Clone(t.revisions), func(one trace) bool { return one.revision > until })
 	cheap := cheapToWatch(list, until)
-	if past, ok := etcd.(keyReader); ok && len(cheap) < len(list) {
+	past, readsKeys := etcd.(keyReader)
+	if readsKeys && len(cheap) < len(list) {
 		if same, err = t.sameVersions(ctx, past, until); err != nil {
 			return same, err
 		}
 		list = cheap
 	}
 	for len(list) > 0 {
-		if watched, err := watchAgain(ctx, etcd, list); !errors.Is(err, ErrCompacted) {
+		switch watched, err := watchAgain(ctx, etcd, list); {
+		case errors.Is(err, ErrCompacted):
+			list = list[(len(list)+1)/2:]
+		case !errors.Is(err, ErrTooLarge):
 			return same + watched, err
+		case readsKeys: // a later watch would make etcd load as much again
+			return t.sameVersions(ctx, past, until)
+		default:
+			return 0, nil
 		}
-		list = list[(len(list)+1)/2:]
 	}
 	return same, nil
 }
@@ -174,39 +196,23 @@ func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err err
 			return same, errStalled
 		}
 		for len(events) > 0 && len(list) > 0 {
-			n := oneRevision(events)
-			got, err := traceOf(events[0].GetKv().GetModRevision(), events[:n])
-			if err != nil {
+			var got trace
+			if got, events, err = takeTrace(ctx, watch, events); err != nil {
 				return same, err
 			}
-			want := list[0]
-			if got.revision <= want.revision {
-				events = events[n:]
+			for ; len(list) > 0 && list[0].revision <= got.revision; list = list[1:] {
+				switch want := list[0]; {
+				case got.revision == want.revision && got.sum == want.sum:
+					same++
+				case first && want.deletes: // before 3.5.18, the deletions of a compacted revision are gone, and the watch may still begin there
+				case differs == nil:
+					differs = fmt.Errorf("%w: revision %d differs", errDiverged, want.revision)
+				}
+				first = false
 			}
-			if got.revision < want.revision {
-				continue
-			}
-			list = list[1:]
-			switch {
-			case got.revision == want.revision && got.sum == want.sum:
-				same++
-			case first && want.deletes: // before 3.5.18, the deletions of a compacted revision are gone, and the watch may still begin there
-			case differs == nil:
-				differs = fmt.Errorf("%w: revision %d differs", errDiverged, want.revision)
-			}
-			first = false
 		}
 	}
 	return same, differs
-}
-
-// oneRevision returns how many events the first revision of a list has.
-func oneRevision(list []*mvccpb.Event) int {
-	n := slices.IndexFunc(list, func(e *mvccpb.Event) bool { return e.GetKv().GetModRevision() != list[0].GetKv().GetModRevision() })
-	if n < 0 {
-		return len(list)
-	}
-	return n
 }
 
 // lastChanges returns the keys that were changed last up to a revision, and their last change.

@@ -95,7 +95,7 @@ func (w *Writer) tailOf(ctx context.Context, revision int64) string {
 	if err != nil || len(list) == 0 || list[0].GetKv().GetModRevision() != revision {
 		return ""
 	}
-	one, err := traceOf(revision, list[:oneRevision(list)])
+	one, _, err := takeTrace(ctx, watch, list)
 	if err != nil || one.deletes { // see watchAgain
 		return ""
 	}

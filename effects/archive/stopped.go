@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -136,42 +137,52 @@ func (s *Stopped) Newest(_ context.Context, keys []string) (list []*mvccpb.KeyVa
 
 // Watch implements [Etcd]. After the last event it returns [io.EOF].
 func (s *Stopped) Watch(_ context.Context, revision int64) (Watch, error) {
-	return &records{s.db, revision}, nil
+	return &records{db: s.db, next: recordKey(revision, 0, false)}, nil
 }
 
 // records reads the events of a watch from a database.
 type records struct {
 	db   *bolt.DB
-	next int64
+	next []byte // no earlier record is left
+	last Part   // that was returned
 }
+
+// Continues implements [Watch].
+func (r *records) Continues() bool { return r.last.Continues }
 
 // Close implements [Watch].
 func (*records) Close() {}
 
-// readAtOnce is how many bytes of records one call returns, or a little more, because it returns whole revisions.
-const readAtOnce = 1 << 20
-
 // Next implements [Watch].
-func (r *records) Next(context.Context, time.Duration) (list []*mvccpb.Event, err error) {
-	err = r.db.View(func(tx *bolt.Tx) error {
-		if finished, scheduled := compactions(tx); r.next < max(finished, scheduled) {
+func (r *records) Next(context.Context, time.Duration) ([]*mvccpb.Event, error) {
+	part := r.last.Following()
+	var end []byte
+	err := r.db.View(func(tx *bolt.Tx) error {
+		if finished, scheduled := compactions(tx); revisionOf(r.next) < max(finished, scheduled) {
 			return ErrCompacted
 		}
-		size := 0
 		c := tx.Bucket(keyBucket).Cursor()
-		for k, v := c.Seek(recordKey(r.next, 0, false)); k != nil && (size < readAtOnce || revisionOf(k) < r.next); k, v = c.Next() {
+		for k, v := c.Seek(r.next); k != nil; k, v = c.Next() {
 			e, err := eventOf(k, v)
 			if err != nil {
 				return err
 			}
-			list, size, r.next = append(list, e), size+len(v), revisionOf(k)+1
+			if !part.Add(e) {
+				break
+			}
+			end = k
 		}
-		if len(list) == 0 {
+		if end == nil {
 			return io.EOF
 		}
+		r.next = append(bytes.Clone(end), 0)
 		return nil
 	})
-	return list, err
+	if err != nil {
+		return nil, err
+	}
+	r.last = part
+	return part.Events, nil
 }
 
 // eventOf returns the event that a watch delivers for a record (mvcc/watchable_store.go kvsToEvents).

@@ -167,6 +167,9 @@ type records struct {
 // Close implements [archive.Watch].
 func (*records) Close() {}
 
+// Continues implements [archive.Watch].
+func (*records) Continues() bool { return false }
+
 // Next implements [archive.Watch]. After the last event it returns [io.EOF].
 func (r *records) Next(context.Context, time.Duration) ([]*mvccpb.Event, error) {
 	c := r.disk.cluster

@@ -36,6 +36,7 @@ type server struct {
 	silent  bool   // it waits for a disk that does not respond
 	value   string // of its only key
 	members []*pb.Member
+	events  []*mvccpb.Event // of a response; the default is one
 }
 
 func (s *server) header() *pb.ResponseHeader {
@@ -62,6 +63,9 @@ func (s *server) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse,
 }
 
 func (s *server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
+	if s.events != nil {
+		return stream.Send(&pb.WatchResponse{Header: s.header(), Events: s.events})
+	}
 	for stream.Context().Err() == nil {
 		if err := stream.Send(&pb.WatchResponse{Header: s.header(), Events: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: []byte("k"), ModRevision: 2}}}}); err != nil {
 			return err

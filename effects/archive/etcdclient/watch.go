@@ -3,7 +3,7 @@ package etcdclient
 import (
 	"context"
 	"fmt"
-	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,12 +12,11 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
-// buffered is how many bytes of events wait while the archive is busy. Beyond it the server waits, and catches up with reads of its database.
+// buffered is how much memory the events take that wait while the archive is busy. Beyond it the server waits, and catches up with reads of its database.
 const buffered = 8 << 20
 
 // watch reads the stream by itself, since the official client buffers events without a limit.
@@ -26,9 +25,12 @@ type watch struct {
 	from   *member
 	cancel context.CancelFunc
 	behind atomic.Bool // it has not received all that the cluster had when it began
+	began  int64       // the revision of the cluster then. Only the receiver uses it
+
+	continues bool // only the caller uses it
 
 	mu      sync.Mutex
-	events  []*mvccpb.Event
+	parts   []archive.Part
 	size    int
 	err     error         // how the stream ended
 	arrived chan struct{} // events or the end
@@ -55,7 +57,8 @@ func (c *Config) watch(ctx context.Context, m *member, revision int64) (archive.
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx)) // a member that is cut off ends the watch
 	w.client, w.cancel = client, cancel
 	defer time.AfterFunc(requestTimeout, cancel).Stop()
-	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.WaitForReady(true))
+	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx,
+		grpc.MaxCallRecvMsgSize(largestResponse), grpc.ForceCodecV2(lazyCodec{}), grpc.WaitForReady(true))
 	if err == nil {
 		// All keys. Without fragments, in which the server cuts large responses at a quadratic cost (v3rpc/watch.go sendFragments).
 		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
@@ -71,37 +74,73 @@ func (c *Config) watch(ctx context.Context, m *member, revision int64) (archive.
 }
 
 func (w *watch) receive(ctx context.Context, stream pb.Watch_WatchClient) {
-	var began int64
-	for {
-		r, err := stream.Recv()
-		if err == nil {
-			err = w.from.check(r.GetHeader())
-		}
-		if err != nil {
-			r = nil
-		}
-		if r.GetCreated() {
-			began = r.GetHeader().GetRevision()
-		}
-		if list := r.GetEvents(); len(list) > 0 && list[len(list)-1].GetKv().GetModRevision() >= began {
-			w.behind.Store(false)
-		}
-		switch {
-		case r.GetCompactRevision() > 0: // before 3.3 it does not say that the watch has ended
-			err = fmt.Errorf("%w up to %d", archive.ErrCompacted, r.GetCompactRevision())
-		case r.GetCanceled():
-			err = fmt.Errorf("the server has ended the watch: %s", r.GetCancelReason())
-		}
-		w.mu.Lock()
-		w.err = err
-		w.events = append(w.events, r.GetEvents()...)
-		w.size += proto.Size(r)
-		w.mu.Unlock()
-		signal(w.arrived)
-		if err != nil || !w.awaitRoom(ctx) {
-			return
-		}
+	var err error
+	for err == nil {
+		err = w.receiveOne(ctx, stream)
 	}
+	w.mu.Lock()
+	w.err = err
+	w.mu.Unlock()
+	signal(w.arrived)
+}
+
+// receiveOne decodes a response as fast as its events are taken.
+func (w *watch) receiveOne(ctx context.Context, stream pb.Watch_WatchClient) error {
+	var r response
+	defer r.close()
+	if err := r.receive(stream); err != nil {
+		return err
+	}
+	var part archive.Part
+	for {
+		e, err := r.next()
+		if err != nil {
+			return err
+		}
+		if e == nil {
+			break
+		}
+		if part.Add(e) {
+			continue
+		}
+		if err := w.deliver(ctx, &r, part); err != nil {
+			return err
+		}
+		part = part.Following()
+		part.Add(e)
+	}
+	if err := w.deliver(ctx, &r, part); err != nil {
+		return err
+	}
+	switch {
+	case r.GetCompactRevision() > 0: // before 3.3 it does not say that the watch has ended
+		return fmt.Errorf("%w up to %d", archive.ErrCompacted, r.GetCompactRevision())
+	case r.GetCanceled():
+		return fmt.Errorf("the server has ended the watch: %s", r.GetCancelReason())
+	}
+	return nil
+}
+
+// deliver hands on a part of a response, and returns when there is room for another.
+func (w *watch) deliver(ctx context.Context, r *response, part archive.Part) error {
+	if err := w.from.check(r.GetHeader()); err != nil {
+		return err
+	}
+	if r.GetCreated() {
+		w.began = r.GetHeader().GetRevision()
+	}
+	if len(part.Events) == 0 {
+		return nil
+	}
+	if part.Events[len(part.Events)-1].GetKv().GetModRevision() >= w.began {
+		w.behind.Store(false)
+	}
+	w.mu.Lock()
+	w.parts = append(w.parts, part)
+	w.size += part.Memory
+	w.mu.Unlock()
+	signal(w.arrived)
+	return w.awaitRoom(ctx)
 }
 
 func signal(c chan struct{}) {
@@ -111,28 +150,38 @@ func signal(c chan struct{}) {
 	}
 }
 
-func (w *watch) awaitRoom(ctx context.Context) bool {
+func (w *watch) awaitRoom(ctx context.Context) error {
 	for {
 		w.mu.Lock()
 		full := w.size > buffered
 		w.mu.Unlock()
 		if !full {
-			return true
+			return nil
 		}
 		select {
 		case <-w.taken:
 		case <-ctx.Done():
-			return false
+			return ctx.Err()
 		}
 	}
 }
 
-// take returns what has arrived. The error comes after the last events.
-func (w *watch) take() ([]*mvccpb.Event, error) {
+// take returns what has arrived, up to where a revision is cut. The error comes after the last events.
+func (w *watch) take() (list []*mvccpb.Event, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	list := w.events
-	w.events, w.size = nil, 0
+	taken := 0
+	for _, part := range w.parts {
+		list = append(list, part.Events...)
+		w.size -= part.Memory
+		taken++
+		isCut := w.continues || part.Continues
+		w.continues = part.Continues
+		if isCut {
+			break
+		}
+	}
+	w.parts = slices.Delete(w.parts, 0, taken)
 	signal(w.taken)
 	if len(list) > 0 {
 		return list, nil
@@ -157,6 +206,9 @@ func (w *watch) Next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event, 
 		}
 	}
 }
+
+// Continues implements [archive.Watch].
+func (w *watch) Continues() bool { return w.continues }
 
 // Close implements [archive.Watch].
 func (w *watch) Close() {
