@@ -16,7 +16,6 @@ import (
 	"path/filepath"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/ulikunitz/xz"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -34,6 +33,9 @@ func Snapshot(ctx context.Context, file io.Reader, path string) error {
 	err := u.unpack(file, "", 0)
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.Is(err, zip.ErrFormat) {
 		err = fmt.Errorf("it is truncated or damaged: %w", err)
+	}
+	if exceedsWindow(err) {
+		err = errWindow
 	}
 	if err != nil && u.found {
 		return errors.Join(err, os.Remove(path))
@@ -74,10 +76,10 @@ func (u *unpacker) unpack(from io.Reader, name string, layers int) error {
 	case has(0, "BZh"):
 		content, err = bzip2.NewReader(in), nil
 	case has(0, "\xfd7zXZ\x00"):
-		content, err = xz.NewReader(in)
+		content, err = newXZReader(in)
 	case has(0, "\x28\xb5\x2f\xfd"), has(1, "\x2a\x4d\x18"): // a frame, or a skippable one as in an archive
 		var decoder *zstd.Decoder
-		if decoder, err = zstd.NewReader(in, zstd.WithDecoderLowmem(true)); err == nil {
+		if decoder, err = newZstdReader(in); err == nil {
 			defer decoder.Close()
 			content = decoder
 		}
@@ -156,7 +158,7 @@ func (u *unpacker) unzip(in io.Reader, layers int) error {
 	if err != nil {
 		return err
 	}
-	files, err := zip.NewReader(spool, size)
+	files, err := newZipReader(spool, size)
 	if err != nil {
 		return err
 	}
