@@ -122,8 +122,8 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, q
 		}
 		first = cmp.Or(first, r.Revision)
 		progress("read the changes", r.Revision-first, max(last, r.Revision)-first+1)
-		if r.Header.Gap && r.Header.Last > 1 { // the first revision of a cluster has no change
-			fmt.Fprintf(out, "%s UTC  revisions %d to %d are not archived\n", ui.UTC(r.Time()), r.Header.First, r.Header.Last)
+		if gap := describeGap(r.Header); gap != "" {
+			fmt.Fprintf(out, "%s UTC  %s\n", ui.UTC(r.Time()), gap)
 		}
 		for _, e := range r.Events {
 			// After a step of the clock, an earlier time can follow. The undo would include that change.
@@ -138,6 +138,9 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, q
 		newest, end := h.Last()
 		first, last, shown = 0, newest, nil
 		if end.Before(q.since) && i < len(histories)-1 && len(h.Damage) == 0 { // else its end is unknown
+			continue
+		}
+		if !q.until.IsZero() && h.BeginsAfter(q.until) {
 			continue
 		}
 		fmt.Fprintf(c.Err, "cluster %s in %s, archived up to revision %d of %s UTC, %s\n",
@@ -160,6 +163,18 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, q
 		fmt.Fprintln(c.Err, undo.Advice())
 	}
 	return nil
+}
+
+// describeGap returns the line for an object without changes; empty if it needs none. Each backup starts
+// with one. After a restore, it spans revisions that the cluster has skipped, and nothing is lost.
+func describeGap(h *archive.EventsHeader) string {
+	switch {
+	case !h.Gap || h.Last <= 1: // the first revision of a cluster has no change
+		return ""
+	case h.First == 1:
+		return fmt.Sprintf("the backup of this cluster starts at revision %d", h.Last)
+	}
+	return fmt.Sprintf("revisions %d to %d are not archived", h.First, h.Last)
 }
 
 // splitLocation separates keys from the URL of an archive after them.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 )
 
@@ -25,13 +26,12 @@ func ChangesBetween(ctx context.Context, store Store, cluster string, since, unt
 	if err != nil {
 		return err
 	}
-	base := int64(0)
-	for _, s := range snapshots {
-		if s.Time.Before(since) {
-			base = s.Revision
-		}
+	c := &changes{store: store, since: since, until: until, each: each}
+	base, err := c.findStart(ctx, folder, snapshots)
+	if err != nil {
+		return err
 	}
-	return (&changes{store: store, since: since, until: until, each: each}).readFrom(ctx, folder, snapshots, base)
+	return c.readFrom(ctx, folder, snapshots, base)
 }
 
 // ChangesAfter is [Changes] for the revisions after one, in a folder that needs no snapshot.
@@ -61,6 +61,48 @@ type changes struct {
 	body   bytes.Buffer
 }
 
+// clockStep is how much earlier than since the reading starts, because the times of two writers can overlap.
+const clockStep = time.Minute
+
+// findStart returns a revision up to which all changes are too early. Beyond a week, the snapshots
+// alone would be up to a day off.
+func (c *changes) findStart(ctx context.Context, folder string, snapshots []Snapshot) (int64, error) {
+	if c.since.IsZero() {
+		return 0, nil
+	}
+	b := border{late: math.MaxInt64}
+	for _, s := range snapshots {
+		if s.Time.Before(c.since) {
+			b = border{early: s.Revision, late: math.MaxInt64}
+		} else {
+			b.late = min(b.late, s.Revision+1)
+		}
+	}
+	b, err := b.narrow(ctx, c.store, folder, func(h *EventsHeader) bool {
+		return h != nil && h.end().Add(clockStep).Before(c.since)
+	})
+	return b.early, err
+}
+
+// findEnd returns the name before which the listing can end; empty if there is none. It includes an
+// object that is too late, because that shows whether revisions are missing before it.
+func (c *changes) findEnd(ctx context.Context, folder string, snapshots []Snapshot, base int64) (string, error) {
+	if c.until.IsZero() {
+		return "", nil
+	}
+	b := border{early: base, late: math.MaxInt64}
+	for _, s := range snapshots {
+		if !s.Time.After(c.until) {
+			b.early = max(b.early, s.Revision)
+		}
+	}
+	b, err := b.narrow(ctx, c.store, folder, func(h *EventsHeader) bool { return h == nil || !c.isLate(h, h.First) })
+	if err != nil || b.late == math.MaxInt64 {
+		return "", err
+	}
+	return eventsName(folder, b.late+1), nil
+}
+
 // readFrom begins with the object that has the revision after base.
 func (c *changes) readFrom(ctx context.Context, folder string, snapshots []Snapshot, base int64) error {
 	earlier, err := objectsBefore(ctx, c.store, folder, snapshots, base+2, 1)
@@ -71,7 +113,11 @@ func (c *changes) readFrom(ctx context.Context, folder string, snapshots []Snaps
 	if len(earlier) > 0 {
 		after = eventsName(folder, firstOf(earlier[len(earlier)-1].Name)-1)
 	}
-	objects, err := c.store.List(ctx, eventsDir+folder+"/", after, c.listingEnd(ctx, folder, snapshots))
+	end, err := c.findEnd(ctx, folder, snapshots, base)
+	if err != nil {
+		return err
+	}
+	objects, err := c.store.List(ctx, eventsDir+folder+"/", after, end)
 	if err != nil {
 		return err
 	}
@@ -92,25 +138,6 @@ func (c *changes) readFrom(ctx context.Context, folder string, snapshots []Snaps
 // isLate reports whether a revision has a later second than until.
 func (c *changes) isLate(h *EventsHeader, revision int64) bool {
 	return !c.until.IsZero() && h.markOf(revision).Second > c.until.Unix()
-}
-
-// listingEnd returns a name from which on all objects are too late; empty if it finds none. A month
-// has half a million objects, which take minutes to list. A snapshot only suggests where to look: its
-// revision can be older than its time.
-func (c *changes) listingEnd(ctx context.Context, folder string, snapshots []Snapshot) string {
-	for _, s := range snapshots {
-		if c.until.IsZero() || !s.Time.After(c.until) {
-			continue
-		}
-		h, _, err := eventsBefore(ctx, c.store, folder, snapshots, s.Revision+2)
-		if err != nil { // the reader meets it again, if it matters
-			break
-		}
-		if h != nil && c.isLate(h, h.Last) {
-			return eventsName(folder, h.Last+1)
-		}
-	}
-	return ""
 }
 
 func (c *changes) read(ctx context.Context, r *request) error {

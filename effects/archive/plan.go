@@ -39,6 +39,12 @@ func (h *History) Last() (revision int64, at time.Time) {
 	return s.Revision, s.Time
 }
 
+// BeginsAfter reports whether the history is known to have no change up to the second of a moment.
+func (h *History) BeginsAfter(t time.Time) bool {
+	end := endOf(t.Unix())
+	return len(h.Damage) == 0 && h.begin().After(end) && (len(h.Runs) == 0 || h.Runs[0].From.After(end))
+}
+
 // begin returns the moment of the oldest snapshot, and end that of the newest.
 func (h *History) begin() time.Time { return h.Snapshots[0].Time }
 func (h *History) end() time.Time   { return h.Snapshots[len(h.Snapshots)-1].Time }

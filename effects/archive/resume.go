@@ -255,23 +255,3 @@ func eventsBefore(ctx context.Context, store Store, folder string, snapshots []S
 	sum, err := header(ctx, store, objects[len(objects)-1].Name, h)
 	return h, sum, err
 }
-
-// objectsBefore returns the last objects whose events begin before a revision: some if there are so
-// many, and maybe more. S3 lists only forwards, and an archive may have a million objects: so it
-// looks after the newest snapshots first.
-func objectsBefore(ctx context.Context, store Store, folder string, snapshots []Snapshot, revision int64, some int) ([]Object, error) {
-	for i, step := len(snapshots)-1, 1; ; i, step = i-step, 2*step {
-		after := ""
-		if i >= 0 {
-			if snapshots[i].Revision >= revision {
-				step = 1
-				continue
-			}
-			after = eventsName(folder, snapshots[i].Revision)
-		}
-		objects, err := store.List(ctx, eventsDir+folder+"/", after, eventsName(folder, revision))
-		if err != nil || len(objects) >= some || i < 0 {
-			return objects, err
-		}
-	}
-}

@@ -244,27 +244,28 @@ func (d *download) Close() error {
 
 // List implements [Store].
 func (b *Bucket) List(ctx context.Context, prefix, after, before string) ([]Object, error) {
-	return b.list(ctx, prefix, after, before, true)
+	list, _, err := b.list(ctx, prefix, after, before, true)
+	return list, err
 }
 
-// listFirst returns at least the first object after a name. A month of events has 600 pages.
-func listFirst(ctx context.Context, store Store, prefix, after string) ([]Object, error) {
+// listPage is [Store.List] for the first page that is not empty. More reports whether it has left any out.
+func listPage(ctx context.Context, store Store, prefix, after, before string) (page []Object, more bool, err error) {
 	if s, ok := store.(Sequential); ok {
 		store = s.Bucket
 	}
 	if b, ok := store.(*Bucket); ok {
-		return b.list(ctx, prefix, after, "", false)
+		return b.list(ctx, prefix, after, before, false)
 	}
-	return store.List(ctx, prefix, after, "")
+	page, err = store.List(ctx, prefix, after, before)
+	return page, false, err
 }
 
-func (b *Bucket) list(ctx context.Context, prefix, after, before string, all bool) ([]Object, error) {
+func (b *Bucket) list(ctx context.Context, prefix, after, before string, all bool) (list []Object, more bool, err error) {
 	in := &s3.ListObjectsV2Input{Bucket: &b.Name, Prefix: aws.String(b.Prefix + prefix)}
 	if after != "" {
 		in.StartAfter = aws.String(b.Prefix + after)
 	}
-	var list []Object
-	err := b.pages(ctx, in, func(page *s3.ListObjectsV2Output) bool {
+	err = b.pages(ctx, in, func(page *s3.ListObjectsV2Output) bool {
 		for _, o := range page.Contents {
 			name := strings.TrimPrefix(aws.ToString(o.Key), b.Prefix)
 			if before != "" && name >= before {
@@ -274,9 +275,13 @@ func (b *Bucket) list(ctx context.Context, prefix, after, before string, all boo
 				list = append(list, Object{Name: name, Size: aws.ToInt64(o.Size)})
 			}
 		}
-		return all || len(list) == 0
+		if all || len(list) == 0 {
+			return true
+		}
+		more = aws.ToBool(page.IsTruncated)
+		return false
 	})
-	return list, err
+	return list, more, err
 }
 
 // Folders implements [Store].
