@@ -40,6 +40,8 @@ type RevertRequest struct {
 type RevertPorts struct {
 	Cluster RevertCluster
 	Store   archive.Store
+	// Temp returns a file for the old keys that the cluster still has.
+	Temp func() (archive.File, error)
 	// OldKeys builds a plan, and calls use with the selected keys of the result.
 	OldKeys func(ctx context.Context, p *archive.Plan, selected func(key string) bool, use func(RevertKeys) error) error
 	// Changes is [archive.ChangesAfter] for the store.
@@ -144,12 +146,7 @@ func (r *reverter) run(ctx context.Context) error {
 		if err := r.findEnd(ctx, source); err != nil {
 			return err
 		}
-		return r.OldKeys(ctx, source, r.selection.selects, func(old RevertKeys) error {
-			if source.Folder != r.folder {
-				if err := r.checkInherited(ctx, source.Folder, old); err != nil {
-					return err
-				}
-			}
+		return r.withOldKeys(ctx, source, func(old archive.SortedKeys) error {
 			changes, err := r.compare(ctx, source, old)
 			if err != nil || !r.Apply {
 				return err
@@ -183,20 +180,6 @@ func (r *reverter) observe(ctx context.Context) error {
 		return fmt.Errorf("find the archive of this cluster: %w", err)
 	}
 	r.Target.Folder = r.folder
-	return nil
-}
-
-// checkInherited refuses old values from another folder, unless the cluster was restored from it.
-func (r *reverter) checkInherited(ctx context.Context, folder string, old RevertKeys) error {
-	r.Output.Warn("the old values come from cluster " + folder)
-	foreign := old.Inherited(ctx, r.Cluster)
-	if foreign == nil {
-		return nil
-	}
-	if r.Apply {
-		return fmt.Errorf("%w: %w", ErrRevertForeign, foreign)
-	}
-	r.Output.Warn(fmt.Sprintf("--yes would refuse this, because it may be the archive of another cluster: %v", foreign))
 	return nil
 }
 

@@ -28,7 +28,7 @@ const (
 var errRevertKeyChanged = errors.New("a client modified it concurrently")
 
 // apply writes the plan in parts.
-func (r *reverter) apply(ctx context.Context, changes *revertChanges, old RevertKeys) (err error) {
+func (r *reverter) apply(ctx context.Context, changes *revertChanges, old archive.SortedKeys) (err error) {
 	for large := false; !changes.isEmpty(); {
 		var part []archive.Difference
 		for size := 0; !changes.isEmpty() && len(part) < revertPartKeys && size < revertPartBytes; {

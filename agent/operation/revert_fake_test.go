@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ type revertWorld struct {
 	old     []*mvccpb.KeyValue
 	foreign error
 
-	before map[string]func() // runs once, before "build", "change" or "write"
+	before map[string]func() // runs once, before "build", "change" or "write", or after the first "read" of a key
 	said   []string
 
 	unreadable bool // reads of single keys fail
@@ -67,6 +68,7 @@ func (w *revertWorld) runAsTyped(ctx context.Context, request RevertRequest) (Re
 func (w *revertWorld) ports() RevertPorts {
 	return RevertPorts{
 		Cluster: w, Store: revertStore{}, Changes: w.changes, Output: w,
+		Temp: func() (archive.File, error) { return archive.TempFile("") },
 		Parallel: func(n int, f func(int)) {
 			for i := range n {
 				f(i)
@@ -164,6 +166,7 @@ func (w *revertWorld) RangePrefix(_ context.Context, prefix string, revision int
 		if kv := w.get(key, revision); kv != nil && strings.HasPrefix(key, prefix) && !each(kv) {
 			break
 		}
+		w.reach("read")
 	}
 	return nil
 }
@@ -222,6 +225,10 @@ func (k revertOldKeys) Inherited(context.Context, archive.Etcd) error { return k
 
 // revertStore lists one snapshot of cluster c1, which a plan does not read.
 type revertStore struct{ archive.Store }
+
+func (revertStore) Get(context.Context, string) (io.ReadCloser, error) {
+	return io.NopCloser(strings.NewReader("")), nil
+}
 
 func (revertStore) Folders(context.Context) ([]string, error) {
 	return []string{archive.ClusterID(0xc1)}, nil

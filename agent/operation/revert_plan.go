@@ -18,7 +18,7 @@ import (
 var errRevertChangedAgain = errors.New("it was changed again later")
 
 // compare makes the plan, and shows it.
-func (r *reverter) compare(ctx context.Context, source *archive.Plan, old RevertKeys) (*revertChanges, error) {
+func (r *reverter) compare(ctx context.Context, source *archive.Plan, old archive.SortedKeys) (*revertChanges, error) {
 	if err := r.replaceCompacted(ctx); err != nil {
 		return nil, err
 	}

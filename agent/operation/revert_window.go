@@ -106,7 +106,7 @@ func (r *reverter) lastOfFirstChange(ctx context.Context, source *archive.Plan) 
 
 // readWindow returns what was changed up to KeepAfter; nil if that is all. It prefers the cluster,
 // which has no gaps and no delay, and whose cost does not grow with the length of the window.
-func (r *reverter) readWindow(ctx context.Context, source *archive.Plan, old RevertKeys) (w *revertWindow, err error) {
+func (r *reverter) readWindow(ctx context.Context, source *archive.Plan, old archive.SortedKeys) (w *revertWindow, err error) {
 	// The end is then a revision of an earlier cluster, which means nothing to the running one.
 	isForeign := source.Folder != r.folder && r.KeepAfter <= source.Newest && (r.Target.Revision > 0 || !r.Until.IsZero())
 	if r.KeepAfter == 0 || r.KeepAfter == r.compared && !isForeign {
@@ -132,7 +132,7 @@ func (r *reverter) readWindow(ctx context.Context, source *archive.Plan, old Rev
 	return w, nil
 }
 
-func (r *reverter) windowFromCluster(ctx context.Context, old RevertKeys) (*revertWindow, error) {
+func (r *reverter) windowFromCluster(ctx context.Context, old archive.SortedKeys) (*revertWindow, error) {
 	w := newRevertWindow()
 	read := func(each func(*mvccpb.KeyValue) bool) error { return r.readSelected(ctx, r.KeepAfter, each) }
 	return w, archive.CompareKeys(old, read, func(d archive.Difference, _ int) error {

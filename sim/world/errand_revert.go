@@ -14,7 +14,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
-// revertTime is how long the command takes to build the old keys. Clients write meanwhile.
+// revertTime is how long the command takes to get the old keys. Clients write meanwhile.
 const revertTime = 5 * time.Second
 
 // revert reverts the keys that clients overwrite all the time. The ledger's key is none of them.
@@ -24,7 +24,7 @@ func (e *Errand) revert(ctx context.Context) error {
 	changes := func(ctx context.Context, folder string, after int64, each func(archive.Revision) error) error {
 		return archive.ChangesAfter(ctx, b.store(), folder, after, each)
 	}
-	ports := operation.RevertPorts{Cluster: r, Store: b.store(), OldKeys: r.oldKeys, Changes: changes, Parallel: oneByOne, Output: r}
+	ports := operation.RevertPorts{Cluster: r, Store: b.store(), Temp: r.temp, OldKeys: r.oldKeys, Changes: changes, Parallel: oneByOne, Output: r}
 	_, err := operation.Revert(ctx, ports, operation.RevertRequest{
 		Target: e.Request.Target, At: e.Request.At, UntilNow: true, Prefixes: []string{"key/"}, Apply: true,
 	})
@@ -60,12 +60,17 @@ func (r *errandRevert) Revert(_ context.Context, list []archive.Difference) (don
 	return done, err
 }
 
+// temp precedes the old keys, wherever they come from.
+func (r *errandRevert) temp() (archive.File, error) {
+	r.wait(revertTime)
+	return temp()
+}
+
 func (r *errandRevert) oldKeys(ctx context.Context, p *archive.Plan, selected func(string) bool, use func(operation.RevertKeys) error) error {
 	data, err := rebuild(ctx, p)
 	if err != nil {
 		return err
 	}
-	r.wait(revertTime)
 	var old oldKeys
 	for _, key := range slices.Sorted(maps.Keys(data.Keys)) {
 		if v := data.Keys[key]; selected(key) {

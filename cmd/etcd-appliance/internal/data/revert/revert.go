@@ -29,8 +29,9 @@ func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, store archive.
 		defer ui.WaitsFor(ctx, "the cluster's keys")
 		return archive.ChangesAfter(ctx, store, folder, after, each)
 	}
+	temp := func() (archive.File, error) { return archive.TempFile(dir) }
 	result, err := operation.Revert(ctx, operation.RevertPorts{
-		Cluster: etcd, Store: store, OldKeys: oldKeys, Changes: changes, Parallel: clusterview.Parallel, Output: out,
+		Cluster: etcd, Store: store, Temp: temp, OldKeys: oldKeys, Changes: changes, Parallel: clusterview.Parallel, Output: out,
 	}, r)
 	if errors.Is(err, archive.ErrEarlier) {
 		clusters, _ := archive.Clusters(ctx, store) // only the hint depends on it
