@@ -563,7 +563,11 @@ func (w *Writer) advance(ctx context.Context) error {
 			w.others = &trail{}
 		}
 		name := eventsName(w.folder, w.head.last+1)
-		end, err := w.others.read(ctx, w.Store, name)
+		var end head
+		err := openObjects(ctx, w.Store, []Object{{Name: name}}, func(r *request) (err error) {
+			end, err = w.others.read(ctx, r)
+			return err
+		})
 		switch {
 		case errors.Is(err, ErrNotFound):
 			w.sent = nil

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -318,12 +317,16 @@ func choose(ctx context.Context, store Store, target Target) (folder string, sna
 	if first, is := strings.CutSuffix(target.Cluster, firstFolder); is {
 		target.Folder = first
 	}
-	list, err := withSnapshots(ctx, store, cmp.Or(target.Folder, target.Cluster))
+	if target.Folder != "" {
+		snapshots, err = snapshotsOf(ctx, store, target.Folder)
+		if err == nil && len(snapshots) == 0 {
+			err = ErrEmpty
+		}
+		return target.Folder, snapshots, err
+	}
+	list, err := withSnapshots(ctx, store, target.Cluster)
 	if err != nil {
 		return "", nil, err
-	}
-	if target.Folder != "" {
-		list = slices.DeleteFunc(list, func(h *History) bool { return h.Folder != target.Folder })
 	}
 	if len(list) == 0 {
 		return "", nil, ErrEmpty
@@ -372,7 +375,7 @@ func (p *Plan) findEvents(ctx context.Context, snapshots []Snapshot, next int64,
 		return !target.Time.IsZero() && !h.Gap && h.Times[0].Time().After(target.Time)
 	}
 	headers := map[int]*EventsHeader{}
-	n := sort.Search(len(objects), func(i int) bool {
+	isBeyond := func(i int) bool {
 		h := &EventsHeader{}
 		if err == nil {
 			_, err = header(ctx, p.Store, objects[i].Name, h)
@@ -382,7 +385,11 @@ func (p *Plan) findEvents(ctx context.Context, snapshots []Snapshot, next int64,
 		}
 		headers[i] = h
 		return missing(h) || late(h)
-	})
+	}
+	n := len(objects)
+	if !target.Time.IsZero() || n > 0 && isBeyond(n-1) { // only a gap ends the plan for a revision earlier
+		n = sort.Search(n, isBeyond)
+	}
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,14 @@ const (
 	comparedDatabase  = 64 << 20 // a larger one is read only if there is nothing else to compare
 )
 
+// The depths of a search, in revisions. A writer also needs to know how much of a folder that differs is
+// the cluster's. A command only needs its own folder, and somebody waits for it.
+const (
+	fullDepth = math.MaxInt32
+	// watchBatch is what etcd sends to a watch that is behind, every 100 ms (mvcc/watcher_group.go watchBatchMaxRevs).
+	watchBatch = 1000
+)
+
 // trail is what the archive says about its last revisions.
 type trail struct {
 	revisions []trace
@@ -54,24 +62,21 @@ type trace struct {
 }
 
 // read adds an object, and returns the end of the archive after it.
-func (t *trail) read(ctx context.Context, store Store, name string) (head, error) {
-	r := &request{inParts: true}
-	content, sum, err := open(ctx, store, name, &r.header, &r.header.Body)
-	if err != nil {
-		if errors.Is(err, ErrDamaged) {
+func (t *trail) read(ctx context.Context, r *request) (head, error) {
+	if r.err != nil {
+		if errors.Is(r.err, ErrDamaged) {
 			*t = trail{}
 		}
-		return head{}, err
+		return head{}, r.err
 	}
-	defer content.Close()
 	h := &r.header
-	end := head{last: h.Last, since: h.Since, sum: sum, tail: h.Tail, complete: h.complete()}
+	end := head{last: h.Last, since: h.Since, sum: r.sum, tail: h.Tail, complete: h.complete()}
 	if h.Gap {
 		*t = trailOf(h)
 		return end, nil
 	}
-	r.content = content
-	_, err = r.read(h.First-1, h.Last, func(part Revision) error {
+	r.inParts = true
+	_, err := r.read(h.First-1, h.Last, func(part Revision) error {
 		for _, e := range part.Events {
 			end.size += int64(proto.Size(e))
 		}
@@ -284,7 +289,7 @@ func (e *end) reach() int64 {
 func (e *end) isAheadOf(state State) bool { return state.Final && state.Revision < e.reach() }
 
 // readEnd returns [ErrDamaged] if the end is unknown, together with the last end that can be read.
-func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
+func readEnd(ctx context.Context, store Store, folder string, depth int) (*end, error) {
 	e := &end{folder: folder}
 	var err error
 	if e.snapshots, err = snapshotsOf(ctx, store, folder); err != nil {
@@ -294,23 +299,37 @@ func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
 	if err != nil {
 		return e, fmt.Errorf("list the archive: %w", err)
 	}
-	first, size := len(objects), int64(0)
-	for first > max(0, len(objects)-comparedObjects) && size < comparedBytes {
-		first--
-		size += objects[first].Size
-	}
 	intact := *e
 	var read volume
-	for _, o := range objects[first:] {
-		if e.head, err = e.read(ctx, store, o.Name); err == nil {
+	var damage error // of the last object, which has the end
+	err = openObjects(ctx, store, lastToCompare(objects, depth), func(r *request) error {
+		if e.head, damage = e.read(ctx, r); damage == nil {
 			intact = *e
-		} else if !errors.Is(err, ErrDamaged) {
-			return e, fmt.Errorf("read the end of the archive: %w", err)
+		} else if !errors.Is(damage, ErrDamaged) {
+			return damage
 		}
 		read = append(read, stretch{e.last, e.size})
+		return nil
+	})
+	if err != nil {
+		return e, fmt.Errorf("read the end of the archive: %w", err)
 	}
+	intact.revisions = intact.revisions[max(0, len(intact.revisions)-depth):]
 	intact.volume = estimateVolume(objects, read)
-	return &intact, err // the last object has the end
+	return &intact, damage
+}
+
+// lastToCompare returns the objects that a search of some depth reads.
+func lastToCompare(objects []Object, depth int) []Object {
+	size := int64(0)
+	for i, o := range slices.Backward(objects) {
+		size += o.Size
+		revisions := firstOf(objects[len(objects)-1].Name) - firstOf(o.Name)
+		if len(objects)-i == comparedObjects || size >= comparedBytes || revisions >= int64(depth) {
+			return objects[i:]
+		}
+	}
+	return objects
 }
 
 // sameHash compares the keys of the newest full snapshot with the cluster. It returns its revision if
@@ -401,7 +420,7 @@ type found struct {
 	others  []passed // the folders that have another history, or may have
 }
 
-func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found, err error) {
+func find(ctx context.Context, store Store, etcd Etcd, cluster uint64, depth int) (f found, err error) {
 	folders, err := store.Folders(ctx)
 	if err != nil {
 		return f, fmt.Errorf("list the archive: %w", err)
@@ -412,7 +431,7 @@ func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found,
 			continue
 		}
 		f.newest = max(f.newest, folder)
-		e, err := readEnd(ctx, store, folder)
+		e, err := readEnd(ctx, store, folder, depth)
 		near := false
 		if err == nil {
 			near, err = e.belongsTo(ctx, store, etcd, cluster)
@@ -450,7 +469,7 @@ func FolderOf(ctx context.Context, store Store, etcd Etcd) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the state of the cluster: %w", err)
 	}
-	f, err := find(ctx, store, etcd, state.Cluster)
+	f, err := find(ctx, store, etcd, state.Cluster, watchBatch)
 	if err == nil && f.own == nil {
 		err = f.none(state.Cluster)
 	}
@@ -463,7 +482,7 @@ func FolderOf(ctx context.Context, store Store, etcd Etcd) (string, error) {
 // toVerify returns the end of the folder that should have the history of a cluster. If that is
 // damaged, it has only a part of it.
 func toVerify(ctx context.Context, store Store, etcd Etcd, cluster uint64) (*end, error) {
-	f, err := find(ctx, store, etcd, cluster)
+	f, err := find(ctx, store, etcd, cluster, fullDepth)
 	if f.own == nil {
 		f.own = f.near
 	}

@@ -67,7 +67,7 @@ func TestRead_PartsChangeNoResult(t *testing.T) {
 		for _, partEvents = range []int{100, 2, 1} {
 			path := b.restored()
 			d, err := Inspect(path, 0)
-			if _, other := FolderOf(t.Context(), b.store, b.etcd); errors.Join(err, other) != nil {
+			if _, other := FolderOf(b.Context(), b.store, b.etcd); errors.Join(err, other) != nil {
 				b.Fatalf("parts of %d: %v, %v", partEvents, err, other)
 			}
 			hashes = append(hashes, *d.Hash)

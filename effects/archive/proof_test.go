@@ -133,10 +133,10 @@ func TestWriter_ClustersWithTheSameIDHaveTheirOwnFolders(t *testing.T) {
 							t.Errorf("it continues %s in %s: %s", c.folder, folder, log)
 						}
 						c.has(c.folder)
-						if plan, err := NewPlan(t.Context(), c.store, Target{Cluster: fullName(c.folder)}); err != nil || plan.Folder != c.folder {
+						if plan, err := NewPlan(a.Context(), c.store, Target{Cluster: fullName(c.folder)}); err != nil || plan.Folder != c.folder {
 							t.Errorf("the plan for %s: %+v, %v", fullName(c.folder), plan, err)
 						}
-						if folder, err := FolderOf(t.Context(), c.store, c.etcd); err != nil || folder != c.folder {
+						if folder, err := FolderOf(a.Context(), c.store, c.etcd); err != nil || folder != c.folder {
 							t.Errorf("the folder is %s, and not %s: %v", c.folder, folder, err)
 						}
 					}

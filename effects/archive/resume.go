@@ -104,7 +104,7 @@ func (w *Writer) tailOf(ctx context.Context, revision int64) string {
 
 // locate finds the folder that has the history of the cluster, or begins one.
 func (w *Writer) locate(ctx context.Context, cluster uint64) error {
-	f, err := find(ctx, w.Store, w.Etcd, cluster)
+	f, err := find(ctx, w.Store, w.Etcd, cluster, fullDepth)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (w *Writer) enterDamaged(ctx context.Context, cluster uint64, folder string
 	if err != nil || !r.Final {
 		return false, err
 	}
-	e, err := readEnd(ctx, w.Store, folder)
+	e, err := readEnd(ctx, w.Store, folder, fullDepth)
 	if !errors.Is(err, ErrDamaged) {
 		return false, err
 	}

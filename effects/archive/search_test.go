@@ -191,3 +191,50 @@ func TestHistory_BeginsAfterOnlyEarlierSeconds(t *testing.T) {
 		}
 	}
 }
+
+// distant is a store whose requests take 25 ms, and a cluster that notes where watches start.
+type distant struct {
+	*memory
+	*fakeEtcd
+	watched int64
+}
+
+const roundTrip = 25 * time.Millisecond
+
+func (d *distant) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	time.Sleep(roundTrip)
+	return d.memory.Get(ctx, name)
+}
+
+func (d *distant) Watch(ctx context.Context, revision int64) (Watch, error) {
+	d.watched = revision
+	return d.fakeEtcd.Watch(ctx, revision)
+}
+
+func TestFolderOf_WaitsForFewResponses(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.write(3, 0)
+		_, stop := b.run()
+		for range comparedObjects {
+			time.Sleep(10 * time.Second)
+			b.write(50, 0)
+		}
+		stop()
+		d, began := &distant{memory: b.store, fakeEtcd: b.etcd}, time.Now()
+		_, err := FolderOf(b.Context(), d, d)
+		if downloads := time.Since(began) / roundTrip; err != nil || downloads > 2 {
+			b.Errorf("%d downloads in a row, %v, want the events and a header", downloads, err)
+		}
+		if n := b.etcd.revision() - d.watched + 1; n != watchBatch {
+			b.Errorf("it watches %d revisions, want %d", n, watchBatch)
+		}
+	})
+}
+
+func TestNewPlan_FindsRevisionWithoutBisecting(t *testing.T) {
+	m := newMonthOld()
+	_, err := NewPlan(t.Context(), &Bucket{S3: m}, Target{Folder: "c", Revision: monthEnd - 100})
+	if lists, gets := m.requests(); err != nil || lists+gets > 9 {
+		t.Errorf("%d listings and %d downloads, %v, want 9 requests", lists, gets, err)
+	}
+}

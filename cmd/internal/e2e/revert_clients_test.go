@@ -41,6 +41,12 @@ func revertsBesideClients(d *desk, e *plainEtcd, location string) {
 	if at == nil {
 		t.Fatal(out)
 	}
+	// The old keys must come from the archive.
+	time.Sleep(time.Second)
+	later, err := e.Put(t.Context(), "later", "x")
+	must(nil, err)
+	d.archive(e, location)
+	must(e.Compact(t.Context(), later.Header.Revision))
 	fill("x")
 	lease, err := e.Grant(t.Context(), 3600)
 	must(nil, err)
