@@ -95,7 +95,7 @@ func (w *Writer) tailOf(ctx context.Context, revision int64) string {
 	if err != nil || len(list) == 0 || list[0].GetKv().GetModRevision() != revision {
 		return ""
 	}
-	one, err := traceOf(revision, list[:oneRevision(list)])
+	one, _, err := takeTrace(ctx, watch, list)
 	if err != nil || one.deletes { // see watchAgain
 		return ""
 	}
@@ -104,7 +104,7 @@ func (w *Writer) tailOf(ctx context.Context, revision int64) string {
 
 // locate finds the folder that has the history of the cluster, or begins one.
 func (w *Writer) locate(ctx context.Context, cluster uint64) error {
-	f, err := find(ctx, w.Store, w.Etcd, cluster)
+	f, err := find(ctx, w.Store, w.Etcd, cluster, fullDepth)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (w *Writer) enterDamaged(ctx context.Context, cluster uint64, folder string
 	if err != nil || !r.Final {
 		return false, err
 	}
-	e, err := readEnd(ctx, w.Store, folder)
+	e, err := readEnd(ctx, w.Store, folder, fullDepth)
 	if !errors.Is(err, ErrDamaged) {
 		return false, err
 	}
@@ -204,6 +204,7 @@ func (w *Writer) enter(ctx context.Context, cluster uint64, e *end) error {
 	}
 	w.phase, w.cluster, w.folder, w.head, w.newest = proven, cluster, e.folder, e.head, newest
 	w.level, w.ahead = time.Time{}, State{}
+	w.volume = e.volume.after(newest.Revision)
 	return nil
 }
 
@@ -253,24 +254,4 @@ func eventsBefore(ctx context.Context, store Store, folder string, snapshots []S
 	h := &EventsHeader{}
 	sum, err := header(ctx, store, objects[len(objects)-1].Name, h)
 	return h, sum, err
-}
-
-// objectsBefore returns the last objects whose events begin before a revision: some if there are so
-// many, and maybe more. S3 lists only forwards, and an archive may have a million objects: so it
-// looks after the newest snapshots first.
-func objectsBefore(ctx context.Context, store Store, folder string, snapshots []Snapshot, revision int64, some int) ([]Object, error) {
-	for i, step := len(snapshots)-1, 1; ; i, step = i-step, 2*step {
-		after := ""
-		if i >= 0 {
-			if snapshots[i].Revision >= revision {
-				step = 1
-				continue
-			}
-			after = eventsName(folder, snapshots[i].Revision)
-		}
-		objects, err := store.List(ctx, eventsDir+folder+"/", after, eventsName(folder, revision))
-		if err != nil || len(objects) >= some || i < 0 {
-			return objects, err
-		}
-	}
 }
