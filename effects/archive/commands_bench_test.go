@@ -26,12 +26,14 @@ type shape struct {
 	smallest, largest int // bytes of a value
 	together          int // keys in a transaction
 	hasLeases         bool
+	isWiped           bool // one revision deletes all keys before the changes
 }
 
 var shapes = []shape{
 	{name: "churn", keys: 800, changes: 1600, smallest: 5_000, largest: 50_000, together: 1},
 	{name: "leases", keys: 150_000, changes: 15_000, smallest: 30, largest: 30, together: 100, hasLeases: true},
 	{name: "hot", keys: 1, changes: 800, smallest: 50_000, largest: 50_000, together: 1},
+	{name: "wipe", keys: 100_000, changes: 50_000, smallest: 10, largest: 400, together: 100, isWiped: true},
 }
 
 // write changes keys in a fixed, scattered order. Each transaction gets its own lease.
@@ -88,6 +90,9 @@ func (s *sized) compareCommands(data shape, times int) {
 	s.write(data, keys, keys)
 	var good int64
 	s.archive(func() {
+		if data.isWiped {
+			s.deleteAll()
+		}
 		s.write(data, keys, data.changes*times)
 		good = put("good")
 		put("bad")

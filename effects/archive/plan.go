@@ -51,12 +51,10 @@ func (h *History) end() time.Time   { return h.Snapshots[len(h.Snapshots)-1].Tim
 // Histories lists what a store contains, in the order in which the histories begin.
 func Histories(ctx context.Context, store Store) ([]*History, error) {
 	list, err := withSnapshots(ctx, store, "")
-	for _, h := range list {
-		if err := h.readRuns(ctx, store); err != nil {
-			return nil, err
-		}
+	if err != nil {
+		return nil, err
 	}
-	return list, err
+	return requestEach(store, list, func(h *History) (*History, error) { return h, h.readRuns(ctx, store) })
 }
 
 // withSnapshots lists the histories of the folders with a prefix, without their runs.
@@ -72,17 +70,16 @@ func survey(ctx context.Context, store Store, prefix string) (list []*History, b
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, folder := range folders {
-		if !strings.HasPrefix(folder, prefix) {
-			continue
-		}
-		switch snapshots, err := snapshotsOf(ctx, store, folder); {
-		case err != nil:
-			return nil, nil, err
-		case len(snapshots) == 0:
+	folders = slices.DeleteFunc(folders, func(folder string) bool { return !strings.HasPrefix(folder, prefix) })
+	snapshots, err := requestEach(store, folders, func(folder string) ([]Snapshot, error) { return snapshotsOf(ctx, store, folder) })
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, folder := range folders {
+		if len(snapshots[i]) == 0 {
 			bare = append(bare, folder)
-		default:
-			list = append(list, &History{Folder: folder, Snapshots: snapshots})
+		} else {
+			list = append(list, &History{Folder: folder, Snapshots: snapshots[i]})
 		}
 	}
 	sortHistories(list)

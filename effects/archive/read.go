@@ -65,9 +65,6 @@ func readObjects(ctx context.Context, store Store, objects []Object, each func(*
 	})
 }
 
-// Sequential is a bucket that gets one request at a time, on the caller's goroutine.
-type Sequential struct{ *Bucket }
-
 // requestObjects opens objects in order, until the context ends. The caller must not stop earlier.
 func requestObjects(ctx context.Context, store Store, objects []Object) iter.Seq[*request] {
 	get := func(o Object) *request {

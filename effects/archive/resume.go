@@ -220,16 +220,16 @@ func (w *Writer) publish(complete time.Time) {
 
 // snapshotsOf lists the full snapshots, in the order of their revisions and times.
 func snapshotsOf(ctx context.Context, store Store, folder string) ([]Snapshot, error) {
+	listings, err := requestEach(store, []string{keptDir, hourlyDir}, func(dir string) ([]Object, error) {
+		return store.List(ctx, dir+folder+"/", "", "")
+	})
+	if err != nil {
+		return nil, err
+	}
 	var list []Snapshot
-	for _, dir := range []string{keptDir, hourlyDir} {
-		objects, err := store.List(ctx, dir+folder+"/", "", "")
-		if err != nil {
-			return nil, err
-		}
-		for _, o := range objects {
-			if s, ok := parseSnapshot(o); ok {
-				list = append(list, s)
-			}
+	for _, o := range slices.Concat(listings...) {
+		if s, ok := parseSnapshot(o); ok {
+			list = append(list, s)
 		}
 	}
 	slices.SortFunc(list, func(a, b Snapshot) int { return cmp.Or(cmp.Compare(a.Revision, b.Revision), a.Time.Compare(b.Time)) })

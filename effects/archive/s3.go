@@ -285,23 +285,25 @@ func (b *Bucket) list(ctx context.Context, prefix, after, before string, all boo
 }
 
 // Folders implements [Store].
-func (b *Bucket) Folders(ctx context.Context) ([]string, error) {
-	var list []string
-	for _, dir := range []string{keptDir, eventsDir} { // the others have no folder of their own
+func (b *Bucket) Folders(ctx context.Context) ([]string, error) { return b.folders(ctx, b) }
+
+func (b *Bucket) folders(ctx context.Context, store Store) ([]string, error) {
+	dirs := []string{keptDir, eventsDir} // the others have no folder of their own
+	lists, err := requestEach(store, dirs, func(dir string) (list []string, err error) {
 		in := &s3.ListObjectsV2Input{Bucket: &b.Name, Prefix: aws.String(b.Prefix + dir), Delimiter: aws.String("/")}
-		if err := b.pages(ctx, in, func(page *s3.ListObjectsV2Output) bool {
+		err = b.pages(ctx, in, func(page *s3.ListObjectsV2Output) bool {
 			for _, p := range page.CommonPrefixes {
 				if name := path.Base(aws.ToString(p.Prefix)); isFolder(name) { // else somebody has put another archive there
 					list = append(list, name)
 				}
 			}
 			return true
-		}); err != nil {
-			return nil, err
-		}
-	}
+		})
+		return list, err
+	})
+	list := slices.Concat(lists...)
 	slices.Sort(list)
-	return slices.Compact(list), nil
+	return slices.Compact(list), err
 }
 
 func (b *Bucket) pages(ctx context.Context, in *s3.ListObjectsV2Input, each func(*s3.ListObjectsV2Output) bool) error {
