@@ -68,7 +68,7 @@ func (r *restoration) writeAccess(p *Plan, s *source) {
 	case r.claim.Restore.Review && strings.HasSuffix(r.claim.Token, states.BackupUsers):
 		p.requirePerson("access stays as in the unapproved restore, which has the users of its backup.\nTo get the earlier ones back, undo that restore with --backup-users.")
 	case hasLeftAccess && !p.From.Kept && r.old != 0 && p.From.Cluster != r.old && !slices.Contains(r.claim.Replaced, p.From.Cluster):
-		p.add("Access", "that of this cluster or of cluster %016x, whichever has had more changes of users", p.From.Cluster)
+		p.add("Access", "as in this cluster or in cluster %016x, whichever has had more changes of users", p.From.Cluster)
 	case hasLeftAccess:
 		p.add("Access", "stays as it is now: authentication, users and IAM roles are not restored")
 	default:

@@ -49,7 +49,7 @@ Without --role, the command writes a certificate, its private key and the CA
 certificate to --dir. You must copy them to the application, and renew the
 certificate with the cert command.
 
-The prefixes are the whole grant: those of earlier runs that you leave out are
+The prefixes are the whole grant: any earlier prefix that you leave out is
 taken away. Without any, the grant stays. The command prompts before it takes
 access away, and before it grants keys of another application. To remove an
 application, use dismiss.

@@ -22,7 +22,7 @@ func newAppsCommand() *cobra.Command {
 its newest certificate expires and which CA key signed it, and the number and
 size of its keys. Keys outside all prefixes get their own row.
 
-The size is that of the current keys and values, without their history. To add
+The size counts the current keys and values, without their history. To add
 it up, the command reads all keys once, in pages, from a follower if it reaches
 one. It prints no value, and changes nothing.`,
 		Example: `  etcd-appliance apps prod

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -14,7 +15,14 @@ import (
 // FileKeys are the [SortedKeys] of a snapshot file.
 type FileKeys struct {
 	tx      *bolt.Tx
-	records [][]byte // parts of the mapped file, which take no memory
+	records []selectedRecord
+}
+
+// selectedRecord takes 32 bytes of memory, because its content stays in the mapped file.
+type selectedRecord struct {
+	content    []byte
+	position   uint32
+	isDeletion bool
 }
 
 // ViewKeys calls view with the selected keys of a snapshot file. They are valid until it returns.
@@ -24,15 +32,18 @@ func ViewKeys(path string, selected func(key string) bool, view func(*FileKeys) 
 	})
 }
 
-// selectRecords returns the live records of some keys, sorted by key.
-func selectRecords(tx *bolt.Tx, selected func(key string) bool) (records [][]byte) {
-	for _, v := range liveRecords(tx, 0) {
+// selectRecords returns the live records of some keys, sorted by key. The sorting also shows which
+// are old, so the keys that are not selected cost only their reading.
+func selectRecords(tx *bolt.Tx, selected func(key string) bool) (records []selectedRecord) {
+	eachRecord(tx, 0, latest(tx), func(i int, k, v []byte) {
 		if key := keyOf(v); len(key) > 0 && selected(string(key)) { // a restore adds a record without a key
-			records = append(records, v)
+			records = append(records, selectedRecord{v, uint32(i), isDeletion(k)}) //nolint:gosec // no database has that many
 		}
-	}
-	slices.SortFunc(records, func(a, b []byte) int { return bytes.Compare(keyOf(a), keyOf(b)) })
-	return records
+	})
+	byKey := func(a, b selectedRecord) int { return bytes.Compare(keyOf(a.content), keyOf(b.content)) }
+	slices.SortFunc(records, func(a, b selectedRecord) int { return cmp.Or(byKey(a, b), cmp.Compare(b.position, a.position)) })
+	newest := slices.CompactFunc(records, func(a, b selectedRecord) bool { return byKey(a, b) == 0 })
+	return slices.DeleteFunc(newest, func(r selectedRecord) bool { return r.isDeletion })
 }
 
 // Len implements [SortedKeys].
@@ -41,7 +52,7 @@ func (f *FileKeys) Len() int { return len(f.records) }
 // At implements [SortedKeys].
 func (f *FileKeys) At(i int) (*mvccpb.KeyValue, error) {
 	kv := &mvccpb.KeyValue{}
-	return kv, proto.Unmarshal(f.records[i], kv)
+	return kv, proto.Unmarshal(f.records[i].content, kv)
 }
 
 // Inherited returns nil if a cluster shares history with the whole file: it is the same cluster, or
