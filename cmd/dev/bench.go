@@ -53,6 +53,7 @@ var benchParts = []benchPart{
 var namedParts = slices.Concat(benchParts, []benchPart{
 	{"operations", (*bench).measureCluster},
 	{"rest", (*bench).measureOnlyRest},
+	{"restore", (*bench).measureOnlyRestores},
 	{"tls", (*bench).measureTLS},
 	{"daemon", (*bench).measureDaemon},
 	{"refresh", (*bench).measureRefresh},

@@ -30,7 +30,7 @@ func (b *bench) measureArchive(ctx context.Context) error {
 			}
 			b.add(c, "memory of the leader's daemon, with an archive", "MiB", memory)
 		}
-		return b.measureRestore(ctx, measured, baseline)
+		return b.measureRestores(ctx, measured)
 	})
 }
 
@@ -40,14 +40,64 @@ func (b *bench) unarchived() rig.Options {
 	return o
 }
 
-// measureRestore terminates all instances together. The baseline restores a snapshot of the same data by hand.
-func (b *bench) measureRestore(ctx context.Context, c, baseline *benchCluster) error {
+func (b *bench) measureOnlyRestores(ctx context.Context) error {
+	return b.cluster(ctx, &benchCluster{}, b.rig, b.measureRestores)
+}
+
+// measureRestores restores a cluster after a total loss, and then with the command.
+func (b *bench) measureRestores(ctx context.Context, c *benchCluster) error {
 	gib := max(b.gib, 0.5)
 	if err := c.fill(ctx, gib-b.gib); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	if err := b.measureTotalLoss(ctx, c, gib); err != nil {
+		return err
+	}
+	return b.measureRestoreCommand(ctx, c, gib)
+}
+
+// measureRestoreCommand restores the newest data while a client writes, so the data that the
+// command has staged is outdated when the members stop.
+func (b *bench) measureRestoreCommand(ctx context.Context, c *benchCluster, gib float64) error {
+	all, err := c.settled(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.Archived(ctx); err != nil {
+		return err
+	}
+	w := c.WriteTo(c.finder().Eager(), "restore/")
+	defer w.Stop()
+	if err := awaitAcks(ctx, w); err != nil {
+		return err
+	}
+	w.Lap()
+	if out, err := c.CommandOn(ctx, &all[0], "restore", "--cluster", "--yes").CombinedOutput(); err != nil {
+		return fmt.Errorf("restore --cluster: %w: %s", err, out)
+	}
+	if err := awaitAcks(ctx, w); err != nil {
+		return err
+	}
+	b.add(c, fmt.Sprintf("restore --cluster with %g GiB: longest write gap", gib), "s", w.Lap().Lap.Seconds())
+	w.Stop()
+	return w.Verify(ctx, all[0].Address)
+}
+
+// awaitAcks returns when the cluster has acknowledged some more writes of a client.
+func awaitAcks(ctx context.Context, w *rig.Writer) error {
+	for enough := w.Progress().Acked + 50; w.Progress().Acked < enough; {
+		if err := sleep(ctx, lookPause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureTotalLoss terminates all instances together. The baseline restores a snapshot of the same
+// data by hand.
+func (b *bench) measureTotalLoss(ctx context.Context, c *benchCluster, gib float64) error {
 	all, err := c.settled(ctx)
 	if err != nil {
 		return err
@@ -68,7 +118,7 @@ func (b *bench) measureRestore(ctx context.Context, c, baseline *benchCluster) e
 	}
 	firstWrite := fmt.Sprintf("total loss with %g GiB: until the first write", gib)
 	b.add(c, firstWrite, "s", time.Since(begun).Seconds())
-	b.add(baseline, firstWrite, "s", byHand.Seconds())
+	b.add(&benchCluster{baseline: true}, firstWrite, "s", byHand.Seconds())
 	if err := c.until(ctx, func(v *clusterview.View) error { return v.Settled(benchSize) }); err != nil {
 		return err
 	}

@@ -75,10 +75,8 @@ func (c *benchCluster) interrupt(
 	}
 	w := c.WriteTo(c.finder(), fmt.Sprintf("gap/%d/", lastKey.Add(1)))
 	defer w.Stop()
-	for w.Progress().Acked < 50 {
-		if err := sleep(ctx, lookPause); err != nil {
-			return 0, 0, err
-		}
+	if err := awaitAcks(ctx, w); err != nil {
+		return 0, 0, err
 	}
 	w.Lap()
 	begun := time.Now()

@@ -18,8 +18,10 @@ func (r *Rig) archiveArgs() []string {
 	if !r.options.Archive {
 		return nil
 	}
-	return []string{"--archive=s3://" + archiveBucket + "/" + r.options.Group}
+	return []string{"--archive=" + r.archiveURL()}
 }
+
+func (r *Rig) archiveURL() string { return "s3://" + archiveBucket + "/" + r.options.Group }
 
 // Archived waits until everything that was written before the call is archived.
 func (r *Rig) Archived(ctx context.Context) error {

@@ -20,6 +20,7 @@ type Finder struct {
 	find     func(context.Context) ([]string, error) // client URLs
 	client   *clientv3.Client
 	resolved time.Time
+	isEager  bool
 }
 
 // Finder returns a Finder that resolves the SRV records.
@@ -43,8 +44,15 @@ func (r *Rig) FinderInGroup() *Finder {
 // As returns a Finder of the same members for a client with another certificate.
 func (f *Finder) As(tls *tls.Config) *Finder { return &Finder{tls: tls, find: f.find} }
 
+// Eager returns a Finder of the same members whose client reconnects at every use. Otherwise the
+// backoff of gRPC, which grows with an outage, would be measured with it.
+func (f *Finder) Eager() *Finder { return &Finder{tls: f.tls, find: f.find, isEager: true} }
+
 // Client returns the client, or nil as long as DNS has no member.
 func (f *Finder) Client(ctx context.Context) (*clientv3.Client, error) {
+	if f.isEager && f.client != nil {
+		f.client.ActiveConnection().ResetConnectBackoff()
+	}
 	if time.Since(f.resolved) < resolveEvery {
 		return f.client, nil
 	}
