@@ -68,6 +68,13 @@ func (b *bench) measureRestoreCommand(ctx context.Context, c *benchCluster, gib 
 	if err := c.Archived(ctx); err != nil {
 		return err
 	}
+	for i := range all { // etcd waits for their streams when it stops
+		stop, err := c.watch(ctx, all[i].Etcd.URL, "idle/")
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	w := c.WriteTo(c.finder().Eager(), "restore/")
 	defer w.Stop()
 	if err := awaitAcks(ctx, w); err != nil {
@@ -134,17 +141,26 @@ func (b *bench) measureWatcher(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{all[benchSize-1].Etcd.URL}, TLS: measured.Options().TLS, Logger: zap.NewNop()})
+		stop, err := measured.watch(ctx, all[benchSize-1].Etcd.URL, "")
 		if err != nil {
 			return err
 		}
-		defer client.Close()
-		events := client.Watch(ctx, "", clientv3.WithPrefix())
-		go func() {
-			for open := true; open; {
-				_, open = <-events
-			}
-		}()
+		defer stop()
 		return b.compareWrites(ctx, measured, baseline, ", with a watch of all keys")
 	})
+}
+
+// watch has a client of one member watch a prefix.
+func (c *benchCluster) watch(ctx context.Context, member, prefix string) (stop func(), err error) {
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{member}, TLS: c.Options().TLS, Logger: zap.NewNop()})
+	if err != nil {
+		return nil, err
+	}
+	events := client.Watch(ctx, prefix, clientv3.WithPrefix())
+	go func() {
+		for open := true; open; {
+			_, open = <-events
+		}
+	}()
+	return func() { _ = client.Close() }, nil
 }

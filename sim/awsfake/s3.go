@@ -3,7 +3,6 @@ package awsfake
 import (
 	"bytes"
 	"context"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -118,10 +117,16 @@ func (s *S3Client) GetObject(ctx context.Context, in *s3.GetObjectInput, _ ...fu
 		if !ok {
 			return nil, &types.NoSuchKey{Message: aws.String("The specified key does not exist.")}
 		}
-		return &s3.GetObjectOutput{Body: io.NopCloser(bytes.NewReader(o.body)), ETag: aws.String(o.etag),
+		return &s3.GetObjectOutput{Body: Body{bytes.NewReader(o.body)}, ETag: aws.String(o.etag),
 			LastModified: aws.Time(o.modified), ContentLength: aws.Int64(int64(len(o.body)))}, nil
 	})
 }
+
+// Body is the content of an object in a response.
+type Body struct{ *bytes.Reader }
+
+// Close implements [io.Closer].
+func (Body) Close() error { return nil }
 
 // HeadObject describes an object; *types.NotFound if there is none, or no bucket.
 func (s *S3Client) HeadObject(ctx context.Context, in *s3.HeadObjectInput, _ ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {

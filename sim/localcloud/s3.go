@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/xml"
 	"hash/crc32"
 	"io"
@@ -138,15 +137,18 @@ func writeS3(w http.ResponseWriter, r *http.Request, out any) {
 		h.Set("Last-Modified", out.LastModified.Format(http.TimeFormat))
 	case *s3.GetObjectOutput:
 		h.Set("Last-Modified", out.LastModified.Format(http.TimeFormat))
-		body, _ := io.ReadAll(out.Body)
+		// No copy is made, because a client that reads the header of a large snapshot would wait for it.
+		body, _ := out.Body.(awsfake.Body) // the fake returns no other
 		if r.Header.Get("Range") != "" { // aws s3 cp reads a large object in parts
-			http.ServeContent(w, r, "", *out.LastModified, bytes.NewReader(body))
+			http.ServeContent(w, r, "", *out.LastModified, body)
 			return
 		}
 		if r.Header.Get("x-amz-checksum-mode") != "" {
-			h.Set("x-amz-checksum-crc32", base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(body))))
+			sum, again := crc32.NewIEEE(), *body.Reader
+			_, _ = again.WriteTo(sum) // a hash returns no error
+			h.Set("x-amz-checksum-crc32", base64.StdEncoding.EncodeToString(sum.Sum(nil)))
 		}
-		w.Write(body)
+		_, _ = body.WriteTo(w) // the client may hang up
 	case *s3.ListObjectsV2Output:
 		writeS3XML(w, "ListBucketResult", v)
 	case *s3.ListObjectVersionsOutput:
