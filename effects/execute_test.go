@@ -286,6 +286,21 @@ func TestChangeOfVoters_NeedsRecentHealthCheck(t *testing.T) {
 	}
 }
 
+// A voter that has just joined refuses for 5 s after it has received the data.
+func TestAddMember_AsksLeaderFirst(t *testing.T) {
+	const follower, leader = "http://10.0.0.1:2379", "http://10.0.0.2:2379"
+	r := newRig(t, nil)
+	r.know()
+	r.endpoints = []string{follower, leader}
+	r.facts.Cluster.Members = []states.Member{{ClientURL: follower}, {ClientURL: leader, Leads: true}}
+	if _, err := r.prepare(states.AddMember{Address: "10.0.0.4", Learner: true})(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{leader, follower}; !slices.Equal(r.etcd.endpoints, want) {
+		t.Errorf("endpoints = %q, want %q", r.etcd.endpoints, want)
+	}
+}
+
 func TestAddMember_WithoutLockNeedsRecentAlarm(t *testing.T) {
 	full := []string{"memberID:161 alarm:NOSPACE "}
 	for name, test := range map[string]struct {

@@ -93,6 +93,7 @@ func (o *Options) askHealth(ctx context.Context, members []states.Member, local 
 			h.Err = errOtherLeader
 		}
 		m.Health = states.Is(h.Err == nil)
+		m.Leads = h.Err == nil && h.Leader == m.ID
 		m.Version = h.Version
 		m.Applied = h.Applied
 		m.Alarm = Alarm(h.Errors)
@@ -110,6 +111,7 @@ func (o *Options) askHealth(ctx context.Context, members []states.Member, local 
 // describe sets what the local server has said of its member.
 func describe(m *states.Member, local *states.Local) {
 	m.Health = states.Is(local.Leader != 0)
+	m.Leads = local.Leader == m.ID
 	m.Version = local.Version
 	m.Applied = local.Applied
 	m.Alarm = local.Alarm

@@ -106,6 +106,7 @@ type Member struct {
 	Encryption     Encryption
 	Trust          Trust // only of members that were asked for their health
 	Learner        bool
+	Leads          bool      // it said so when it was asked for its health
 	Health         Fact      // Yes: it answers and reports a leader; No: it does not; Unknown: not checked
 	Unhealthy      time.Time // since when Health has been No without interruption
 	RefusesClients bool      // it has accepted no new client connection for 30 s; only the leader checks that

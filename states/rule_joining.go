@@ -333,8 +333,8 @@ func (t *turn) joinRunning() verdict {
 const publishAckTimeout = 500 * time.Millisecond
 
 // quickRestore is the longest time from the start of a joining server to its complete data for
-// which another start is quick too.
-const quickRestore = 3 * time.Second
+// which another start serves before etcd repeats its request.
+const quickRestore = 5 * time.Second
 
 // missedPublishAck reports whether the server of a learner waits for an acknowledgement that it cannot receive. A
 // server serves clients once the raft request that publishes its client URL was applied. If it installs a snapshot at
