@@ -39,7 +39,7 @@ func (t *turn) updateClaim(v *verdict) {
 		v.needs.Zone = paceAfter(t.failsFor(CreateClaimFailure))
 	case !ours && !t.claimIsOutdated():
 		v.report(ClaimConflict, cmp.Or(c.Foreign, fmt.Sprintf("the bootstrap claim belongs to cluster %x: another cluster has this name", c.Record.Cluster(t.PeerTLS, t.PeerPort)))+"; DNS is not updated")
-	case ours && c.Record.State == ClaimPending && !t.allStarted() && t.Now.Sub(t.entered) < formGrace:
+	case ours && c.Record.State == ClaimPending && !t.haveFoundersStarted() && t.Now.Sub(t.entered) < formGrace:
 		v.needs.Zone = slow
 	case !c.Record.Equal(&want):
 		v.commands = append(v.commands, UpdateClaim{Old: c.Record, New: want})
@@ -53,8 +53,9 @@ func (t *turn) hasArchived() bool {
 	return !t.Archive.Complete.IsZero() && !t.Archive.Started.Before(t.Process.Started)
 }
 
-func (t *turn) allStarted() bool {
-	return !slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return !m.Started() })
+// haveFoundersStarted reports whether no member still needs the pending claim. A learner joins without it.
+func (t *turn) haveFoundersStarted() bool {
+	return !slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return !m.Started() && !m.Learner })
 }
 
 // restoreFor returns the command that gets the data of a claim onto this instance.

@@ -36,6 +36,7 @@ func (t *turn) restoreData(needs Needs) verdict {
 		v.commands = []Command{UpdateClaim{Old: *r, New: t.claimToRestoreAgain()}}
 	case t.awaitsDrain():
 		v.why = "waiting for the last changes to reach the archive"
+		v.needs.Holders = fast
 	default:
 		if a.RestoreError != "" {
 			v.why += ": " + a.RestoreError

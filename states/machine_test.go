@@ -38,7 +38,9 @@ func TestRandomSteps(t *testing.T) {
 		}
 	}
 	for _, c := range Commands() {
-		if kind := fmt.Sprintf("%T", c); given[kind] == 0 && kind != "states.RebootInstances" { // see TestRandomLosses
+		kind := fmt.Sprintf("%T", c)
+		needsLoss := kind == "states.RebootInstances" || kind == "states.BuildEarly" // see the next tests
+		if given[kind] == 0 && !needsLoss {
 			t.Errorf("no random observation led to %s, so its preconditions were not tested", kind)
 		}
 	}
@@ -100,6 +102,32 @@ func TestRandomLosses(t *testing.T) {
 	}
 }
 
+// In each observation the only member of the claim is terminated, and i-a has an empty disk.
+func TestRandomTotalLosses(t *testing.T) {
+	config := testConfig
+	config.OnTotalLoss = RestoreOnTotalLoss
+	built := 0
+	for seed := range uint64(10000) {
+		r := &generator{data: randomBytes(seed)}
+		o := r.observation(epoch)
+		r.loseAll(&o)
+		m := inState(config, Discovering, epoch)
+		d, err := m.Step(&o)
+		if err == nil {
+			err = checkDecision(&o, &d, m.memory.entered)
+		}
+		if err != nil {
+			t.Fatalf("seed %d, in %s (%s): %v\n%+v", seed, d.To, d.Why, err, o)
+		}
+		if contains[BuildEarly](d) {
+			built++
+		}
+	}
+	if built < 10 {
+		t.Errorf("the data is built early %d times: the test proves nothing", built)
+	}
+}
+
 func checkSteps(data []byte) error { return checkStepsWith(data, func(*Decision) {}) }
 
 // checkStepsWith gives the same few observations to two machines, and each decision to also.
@@ -143,7 +171,7 @@ func checkDecision(o *Observation, d *Decision, entered time.Time) error {
 		return fmt.Errorf("reports are not sorted: %q", d.Reports)
 	}
 	if d.Done && !contains[UseKey](*d) && (d.To != Leaving || o.Process.Running != No || len(d.Commands) > 0) {
-		return fmt.Errorf("done, but not finished")
+		return fmt.Errorf("done, but not finished: %v", d.Commands)
 	}
 	for i, c := range d.Commands {
 		if why := refused(o, d.To, entered, c); why != "" {

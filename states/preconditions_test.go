@@ -19,6 +19,8 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 			return "the data does not continue that of the cluster, and must be kept"
 		}
 		return unless(o.Process.Running != Yes && (o.Disk.State == DiskMember || o.Disk.State == DiskBroken), "no data, or a server is running")
+	case BuildEarly:
+		return unless(s == Discovering && o.Disk.State == DiskEmpty && o.Archive.Configured, "there is data, or no archive")
 	case RestoreData:
 		if c.Stage {
 			return unless(o.Cluster.Known == No && c.Clusters[0] == o.Disk.Cluster, "there is a quorum, or other data")
@@ -39,6 +41,9 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		leads := s == LeadingHousekeeping || s == Leaving && o.Process.Running == Yes && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
 		return unless(o.Archive.Configured && !o.Archive.Running && leads, "not the leader, or it is running")
 	case ShedClients:
+		if o.Process.Stopping && slices.Contains(o.Claim.Record.Replaced, o.Disk.Cluster) {
+			return unless(o.Process.Running == Yes, "no server runs")
+		}
 		return unless(o.Process.Running == Yes && !o.Service.Here && (o.Service.Leaderless || o.Service.Alone || o.Service.Elsewhere()), "it may only be under load")
 	case AdmitClients:
 		return unless(o.Shedding, "no clients are shed")

@@ -272,6 +272,23 @@ func (r *generator) loseQuorum(o *Observation, hostsDie bool) {
 }
 
 // prepareUpgrade sets most conditions of an upgrade, because random facts hardly ever meet them.
+func (r *generator) loseAll(o *Observation) {
+	if o.Claim.Exists != Yes || o.Group.Known != Yes {
+		return
+	}
+	o.Claim.Record.Members = []ClaimMember{{"i-z", "10.0.0.26"}}
+	o.Group.Instances = append(o.Group.Instances, Instance{ID: "i-z", State: InstanceTerminated})
+	o.Process = Process{Running: No}
+	o.Shedding = false
+	o.Ending = Ending{}
+	o.Disk = Disk{State: DiskEmpty}
+	o.Polled = o.Now
+	o.Peers = nil
+	for _, in := range o.Group.Instances {
+		o.Peers = append(o.Peers, Peer{InstanceID: in.ID, Address: in.Address, Answers: No})
+	}
+}
+
 func (r *generator) prepareUpgrade(o *Observation) {
 	o.Wanted, o.Servers = minor37, []MinorVersion{minor36, minor37}
 	o.Process = Process{Running: Yes, Minor: minor36, Started: r.ago(o.Now)}

@@ -15,11 +15,25 @@ func (t *turn) readClaim(v *verdict) {
 	case isStuck && (t.Cluster.Known != Yes || t.Disk.State == DiskBroken): // unreadable data does not show whose cluster answers
 		atMost(&v.needs.Zone, slow)
 	case t.Process.Running != Yes && t.Process.Exits < failedStarts && !t.staysDown():
+	case t.mayBeLastOfReplaced():
+		atMost(&v.needs.Zone, medium)
 	case t.State == LeadingHousekeeping && t.Archive.Configured: // only an archived cluster can be replaced while it has a leader
 		atMost(&v.needs.Zone, restZone/2)
 	case t.Local().Leader == 0:
 		atMost(&v.needs.Zone, slow)
 	}
+}
+
+// mayBeLastOfReplaced reports whether a server has just lost its quorum, and the claim was not read
+// since. If the others have stopped for a restore, the new cluster waits for this one.
+func (t *turn) mayBeLastOfReplaced() bool {
+	since := t.server.lastLeaderAt
+	if t.State == LeadingHousekeeping {
+		since = t.entered // a stopping leader hands over to the last member too
+	}
+	hasNoQuorum := t.Cluster.Known == No || t.Local().Leader == 0
+	isRestorable := t.Archive.Configured && t.Process.isUp() && t.State != Leaving
+	return isRestorable && hasNoQuorum && t.Claim.At.Before(since) && t.Now.Sub(since) < slow
 }
 
 // staysDown reports whether a member's server was not restarted. A start that fails before a process

@@ -69,6 +69,10 @@ func (t *turn) discover() verdict {
 		return move(BootstrapDue, why)
 	case t.totalLoss():
 		v.advise(AllLost, why, t.remedyOfTotalLoss())
+		if t.buildsEarly() {
+			next := t.claimToRestoreAgain()
+			v.commands = []Command{BuildEarly{Clusters: next.sources(), Revision: next.Restore.Revision}}
+		}
 	case t.joinsExisting() && t.Now.Sub(t.entered) > reportAfter && t.hasLostJoinedGroup():
 		text := "the instances that had joined are terminated, and no old member listens: start the old members, unless migrate finish has removed them"
 		v.advise(JoinBlocked, text, Remedy{RestoreLatest, t.Self.ID})

@@ -30,6 +30,8 @@ func (t *turn) shedClients(v *verdict) {
 	if shed {
 		v.report(MemberIsolated, "this member cannot serve, while others may: disconnecting its clients")
 	}
+	// A stopping etcd waits 7 s for the watches of its clients, and the next cluster waits for it.
+	shed = shed || t.Process.Running == Yes && t.Process.Stopping && t.isBeingReplaced()
 	switch {
 	case shed && !t.Shedding:
 		v.commands = append(v.commands, ShedClients{})

@@ -234,8 +234,10 @@ func (s deskData) Revision() int64                                              
 func (deskData) History() (states.History, error)                                       { return states.History{}, nil }
 func (deskData) InheritAccess(context.Context, archive.Store, states.RestoreData) error { return nil }
 
-func (deskData) Needs() states.MinorVersion { return minor37 }
-func (deskData) Close()                     {}
+func (deskData) Origin() (string, int64)                       { return "", 0 }
+func (deskData) Continue(context.Context, *archive.Plan) error { return nil }
+func (deskData) Needs() states.MinorVersion                    { return minor37 }
+func (deskData) Close()                                        {}
 
 func (s deskData) Place(_ context.Context, bump int64, start states.StartEtcd) error {
 	s.desk.first = s.revision + bump

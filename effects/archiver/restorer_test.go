@@ -44,6 +44,7 @@ type built struct {
 func (d *built) Revision() int64                                                        { return 1 + d.later }
 func (d *built) InheritAccess(context.Context, archive.Store, states.RestoreData) error { return nil }
 
+func (d *built) Origin() (string, int64)          { return "", 0 }
 func (d *built) Needs() states.MinorVersion       { return states.MinorVersion{} }
 func (d *built) History() (states.History, error) { return d.history, nil }
 func (d *built) Close()                           {}

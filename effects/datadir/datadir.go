@@ -219,6 +219,7 @@ func (d *Dir) RecordStart(start states.StartEtcd) error {
 			return err
 		}
 		d.clearAutoStage() // another instance has replaced the cluster
+		d.clearRestoreDir()
 		rec.Joined, rec.Restored, rec.Token, rec.Member = false, false, start.Token, ""
 		rec.Voters, rec.VoterIDs = "", ""
 	}

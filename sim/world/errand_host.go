@@ -81,6 +81,6 @@ func (s errandSources) Aside(cluster uint64) (archiver.Database, error) {
 // openBackup implements [operation.RestoreRequest.Backup].
 func (e *Errand) openBackup(context.Context, string) (operation.Backup, error) {
 	data := e.Backup.Data()
-	from := Restored{Begun: e.Node.World.Now, Cluster: e.Backup.Cluster, Revision: data.Revision}
+	from := &Restored{Begun: e.Node.World.Now, Cluster: e.Backup.Cluster, Revision: data.Revision}
 	return operation.Backup{Name: e.Backup.String(), Data: &toStage{database: database{e.process.beside, data, from, false}}}, nil
 }
