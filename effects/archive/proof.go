@@ -38,6 +38,14 @@ const (
 	comparedDatabase  = 64 << 20 // a larger one is read only if there is nothing else to compare
 )
 
+// The depths of a search, in revisions. A writer also needs to know how much of a folder that differs is
+// the cluster's. A command only needs its own folder, and somebody waits for it.
+const (
+	fullDepth = math.MaxInt32
+	// watchBatch is what etcd sends to a watch that is behind, every 100 ms (mvcc/watcher_group.go watchBatchMaxRevs).
+	watchBatch = 1000
+)
+
 // trail is what the archive says about its last revisions.
 type trail struct {
 	revisions []trace
@@ -54,24 +62,26 @@ type trace struct {
 }
 
 // read adds an object, and returns the end of the archive after it.
-func (t *trail) read(ctx context.Context, store Store, name string) (head, error) {
-	r := &request{}
-	content, sum, err := open(ctx, store, name, &r.header, &r.header.Body)
-	if err != nil {
-		if errors.Is(err, ErrDamaged) {
+func (t *trail) read(ctx context.Context, r *request) (head, error) {
+	if r.err != nil {
+		if errors.Is(r.err, ErrDamaged) {
 			*t = trail{}
 		}
-		return head{}, err
+		return head{}, r.err
 	}
-	defer content.Close()
 	h := &r.header
-	end := head{last: h.Last, since: h.Since, sum: sum, tail: h.Tail, complete: h.complete()}
+	end := head{last: h.Last, since: h.Since, sum: r.sum, tail: h.Tail, complete: h.complete()}
 	if h.Gap {
 		*t = trailOf(h)
 		return end, nil
 	}
-	r.content = content
-	if _, err = r.read(h.First-1, h.Last, t.add); err == nil || errors.Is(err, errInterrupted) || ctx.Err() != nil {
+	_, err := r.read(h.First-1, h.Last, func(part Revision) error {
+		for _, e := range part.Events {
+			end.size += int64(proto.Size(e))
+		}
+		return t.add(part)
+	})
+	if err == nil || errors.Is(err, errInterrupted) || ctx.Err() != nil {
 		return end, err
 	}
 	*t = trailOf(h) // its events are damaged, which is reported elsewhere
@@ -101,19 +111,34 @@ func (t *trail) add(r Revision) error {
 	return err
 }
 
-func traceOf(revision int64, events []*mvccpb.Event) (trace, error) {
-	one := trace{revision: revision}
-	err := one.add(sha256.New(), events)
-	return one, err
+// agrees returns [errDiverged] if a revision differs that both trails have.
+func (t *trail) agrees(other *trail) error {
+	sums := map[int64]string{}
+	for _, one := range t.revisions {
+		sums[one.revision] = one.sum
+	}
+	for _, one := range other.revisions {
+		if sum := sums[one.revision]; sum != "" && sum != one.sum {
+			return fmt.Errorf("%w: revision %d differs", errDiverged, one.revision)
+		}
+	}
+	return nil
+}
+
+// takeTrace is [takeRevision] for the trace of that revision.
+func takeTrace(ctx context.Context, watch Watch, list []*mvccpb.Event) (first trace, rest []*mvccpb.Event, err error) {
+	first.revision = list[0].GetKv().GetModRevision()
+	sum := sha256.New()
+	rest, err = takeRevision(ctx, watch, list, func(part []*mvccpb.Event) error { return first.add(sum, part) })
+	return first, rest, err
 }
 
 // add adds events to a trace, and to its checksum.
 func (t *trace) add(sum hash.Hash, events []*mvccpb.Event) error {
-	const perEvent = 200
 	records, err := encode(events)
 	sum.Write(records)
 	t.sum = hex.EncodeToString(sum.Sum(nil))
-	t.memory += int64(len(records) + perEvent*len(events))
+	t.memory += int64(len(records) + eventMemory*len(events))
 	t.deletes = t.deletes || slices.ContainsFunc(events, func(e *mvccpb.Event) bool { return e.GetType() == mvccpb.Event_DELETE })
 	return err
 }
@@ -131,17 +156,24 @@ func digest(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
 	list := slices.DeleteFunc(slices.Clone(t.revisions), func(one trace) bool { return one.revision > until })
 	cheap := cheapToWatch(list, until)
-	if past, ok := etcd.(keyReader); ok && len(cheap) < len(list) {
+	past, readsKeys := etcd.(keyReader)
+	if readsKeys && len(cheap) < len(list) {
 		if same, err = t.sameVersions(ctx, past, until); err != nil {
 			return same, err
 		}
 		list = cheap
 	}
 	for len(list) > 0 {
-		if watched, err := watchAgain(ctx, etcd, list); !errors.Is(err, ErrCompacted) {
+		switch watched, err := watchAgain(ctx, etcd, list); {
+		case errors.Is(err, ErrCompacted):
+			list = list[(len(list)+1)/2:]
+		case !errors.Is(err, ErrTooLarge):
 			return same + watched, err
+		case readsKeys: // a later watch would make etcd load as much again
+			return t.sameVersions(ctx, past, until)
+		default:
+			return 0, nil
 		}
-		list = list[(len(list)+1)/2:]
 	}
 	return same, nil
 }
@@ -168,39 +200,23 @@ func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err err
 			return same, errStalled
 		}
 		for len(events) > 0 && len(list) > 0 {
-			n := oneRevision(events)
-			got, err := traceOf(events[0].GetKv().GetModRevision(), events[:n])
-			if err != nil {
+			var got trace
+			if got, events, err = takeTrace(ctx, watch, events); err != nil {
 				return same, err
 			}
-			want := list[0]
-			if got.revision <= want.revision {
-				events = events[n:]
+			for ; len(list) > 0 && list[0].revision <= got.revision; list = list[1:] {
+				switch want := list[0]; {
+				case got.revision == want.revision && got.sum == want.sum:
+					same++
+				case first && want.deletes: // before 3.5.18, the deletions of a compacted revision are gone, and the watch may still begin there
+				case differs == nil:
+					differs = fmt.Errorf("%w: revision %d differs", errDiverged, want.revision)
+				}
+				first = false
 			}
-			if got.revision < want.revision {
-				continue
-			}
-			list = list[1:]
-			switch {
-			case got.revision == want.revision && got.sum == want.sum:
-				same++
-			case first && want.deletes: // before 3.5.18, the deletions of a compacted revision are gone, and the watch may still begin there
-			case differs == nil:
-				differs = fmt.Errorf("%w: revision %d differs", errDiverged, want.revision)
-			}
-			first = false
 		}
 	}
 	return same, differs
-}
-
-// oneRevision returns how many events the first revision of a list has.
-func oneRevision(list []*mvccpb.Event) int {
-	n := slices.IndexFunc(list, func(e *mvccpb.Event) bool { return e.GetKv().GetModRevision() != list[0].GetKv().GetModRevision() })
-	if n < 0 {
-		return len(list)
-	}
-	return n
 }
 
 // lastChanges returns the keys that were changed last up to a revision, and their last change.
@@ -253,6 +269,7 @@ type end struct {
 	head
 	trail
 	snapshots []Snapshot
+	volume    volume
 	// isEndUnproven is set if the cluster has older keys or an older snapshot, and nothing is left that
 	// could show whether it has the last revision.
 	isEndUnproven bool
@@ -271,7 +288,7 @@ func (e *end) reach() int64 {
 func (e *end) isAheadOf(state State) bool { return state.Final && state.Revision < e.reach() }
 
 // readEnd returns [ErrDamaged] if the end is unknown, together with the last end that can be read.
-func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
+func readEnd(ctx context.Context, store Store, folder string, depth int) (*end, error) {
 	e := &end{folder: folder}
 	var err error
 	if e.snapshots, err = snapshotsOf(ctx, store, folder); err != nil {
@@ -281,20 +298,37 @@ func readEnd(ctx context.Context, store Store, folder string) (*end, error) {
 	if err != nil {
 		return e, fmt.Errorf("list the archive: %w", err)
 	}
-	first, size := len(objects), int64(0)
-	for first > max(0, len(objects)-comparedObjects) && size < comparedBytes {
-		first--
-		size += objects[first].Size
-	}
 	intact := *e
-	for _, o := range objects[first:] {
-		if e.head, err = e.read(ctx, store, o.Name); err == nil {
+	var read volume
+	var damage error // of the last object, which has the end
+	err = openObjects(ctx, store, lastToCompare(objects, depth), func(r *request) error {
+		if e.head, damage = e.read(ctx, r); damage == nil {
 			intact = *e
-		} else if !errors.Is(err, ErrDamaged) {
-			return e, fmt.Errorf("read the end of the archive: %w", err)
+		} else if !errors.Is(damage, ErrDamaged) {
+			return damage
+		}
+		read = append(read, stretch{e.last, e.size})
+		return nil
+	})
+	if err != nil {
+		return e, fmt.Errorf("read the end of the archive: %w", err)
+	}
+	intact.revisions = intact.revisions[max(0, len(intact.revisions)-depth):]
+	intact.volume = estimateVolume(objects, read)
+	return &intact, damage
+}
+
+// lastToCompare returns the objects that a search of some depth reads.
+func lastToCompare(objects []Object, depth int) []Object {
+	size := int64(0)
+	for i, o := range slices.Backward(objects) {
+		size += o.Size
+		revisions := firstOf(objects[len(objects)-1].Name) - firstOf(o.Name)
+		if len(objects)-i == comparedObjects || size >= comparedBytes || revisions >= int64(depth) {
+			return objects[i:]
 		}
 	}
-	return &intact, err // the last object has the end
+	return objects
 }
 
 // sameHash compares the keys of the newest full snapshot with the cluster. It returns its revision if
@@ -385,7 +419,7 @@ type found struct {
 	others  []passed // the folders that have another history, or may have
 }
 
-func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found, err error) {
+func find(ctx context.Context, store Store, etcd Etcd, cluster uint64, depth int) (f found, err error) {
 	folders, err := store.Folders(ctx)
 	if err != nil {
 		return f, fmt.Errorf("list the archive: %w", err)
@@ -396,7 +430,7 @@ func find(ctx context.Context, store Store, etcd Etcd, cluster uint64) (f found,
 			continue
 		}
 		f.newest = max(f.newest, folder)
-		e, err := readEnd(ctx, store, folder)
+		e, err := readEnd(ctx, store, folder, depth)
 		near := false
 		if err == nil {
 			near, err = e.belongsTo(ctx, store, etcd, cluster)
@@ -434,7 +468,7 @@ func FolderOf(ctx context.Context, store Store, etcd Etcd) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the state of the cluster: %w", err)
 	}
-	f, err := find(ctx, store, etcd, state.Cluster)
+	f, err := find(ctx, store, etcd, state.Cluster, watchBatch)
 	if err == nil && f.own == nil {
 		err = f.none(state.Cluster)
 	}
@@ -447,7 +481,7 @@ func FolderOf(ctx context.Context, store Store, etcd Etcd) (string, error) {
 // toVerify returns the end of the folder that should have the history of a cluster. If that is
 // damaged, it has only a part of it.
 func toVerify(ctx context.Context, store Store, etcd Etcd, cluster uint64) (*end, error) {
-	f, err := find(ctx, store, etcd, cluster)
+	f, err := find(ctx, store, etcd, cluster, fullDepth)
 	if f.own == nil {
 		f.own = f.near
 	}
