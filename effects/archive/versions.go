@@ -36,8 +36,8 @@ func (o *oldVersions) visit(i int, isOld bool) {
 	}
 }
 
-// remembered is how many keys are in memory at once, which takes 20 MB. Tests change it.
-var remembered = 450_000
+// remembered is how many keys are in memory at once, which takes 40 MB. Tests change it.
+var remembered = 1_500_000
 
 // findOldVersions reads the records backwards, and remembers the keys that can have an earlier one.
 // If those are too many, it reads the rest again. With a limit of keys, it returns nil instead.
