@@ -26,14 +26,15 @@ type shape struct {
 	smallest, largest int // bytes of a value
 	together          int // keys in a transaction
 	hasLeases         bool
-	isWiped           bool // one revision deletes all keys before the changes
+	isWiped           bool    // one revision deletes all keys before the changes
+	slowestBuild      float64 // at ten times the size: processor time, against etcdutl
 }
 
 var shapes = []shape{
-	{name: "churn", keys: 800, changes: 1600, smallest: 5_000, largest: 50_000, together: 1},
-	{name: "leases", keys: 150_000, changes: 15_000, smallest: 30, largest: 30, together: 100, hasLeases: true},
-	{name: "hot", keys: 1, changes: 800, smallest: 50_000, largest: 50_000, together: 1},
-	{name: "wipe", keys: 100_000, changes: 50_000, smallest: 10, largest: 400, together: 100, isWiped: true},
+	{name: "churn", keys: 800, changes: 1600, smallest: 5_000, largest: 50_000, together: 1, slowestBuild: 2},
+	{name: "leases", keys: 150_000, changes: 15_000, smallest: 30, largest: 30, together: 100, hasLeases: true, slowestBuild: 2.5},
+	{name: "hot", keys: 1, changes: 800, smallest: 50_000, largest: 50_000, together: 1, slowestBuild: 3},
+	{name: "wipe", keys: 100_000, changes: 50_000, smallest: 10, largest: 400, together: 100, isWiped: true, slowestBuild: 5},
 }
 
 // write changes keys in a fixed, scattered order. Each transaction gets its own lease.
@@ -87,7 +88,10 @@ func (s *sized) compareCommands(data shape, times int) {
 	if data.keys == 1 {
 		keys = 1
 	}
+	began := time.Now()
 	s.write(data, keys, keys)
+	filling := cost{seconds: time.Since(began).Seconds()}
+	_, filled := s.count()
 	var good int64
 	s.archive(func() {
 		if data.isWiped {
@@ -110,11 +114,15 @@ func (s *sized) compareCommands(data shape, times int) {
 	revert := fmt.Sprintf("revert --prefix %s --revision %d %s", key, good, location)
 
 	row := func(command, floor string, got, want cost) {
-		fmt.Printf("| %s, %dx | %s | %.2f s | %.2f s | %.0f MiB | %s | %.2f s | %.2f s | %.1f | %.1f |\n", data.name, times, command,
-			got.seconds, got.processor, got.memory, floor, want.seconds, want.processor, got.seconds/want.seconds, got.processor/want.processor)
+		fmt.Printf("| %s, %dx | %s | %s | %s | %s | %.0f MiB |\n", data.name, times, command, floor,
+			beside(got.seconds, want.seconds), beside(got.processor, want.processor), got.memory)
 	}
 	fmt.Println()
-	row("a data directory", "etcdutl snapshot restore", s.buildDataDirectory(), restore)
+	build := s.buildDataDirectory()
+	row("a data directory", "etcdutl snapshot restore", build, restore)
+	if times > 1 && build.processor > data.slowestBuild*restore.processor {
+		s.Errorf("a data directory takes more than %g times the processor time of etcdutl", data.slowestBuild)
+	}
 	row("restore --out", "etcdctl snapshot save", ours("restore --out "+out+" "+location, "wrote revision"), save)
 	row("archive verify", "etcdctl snapshot save", ours("archive verify "+location, sameData), save)
 	row("history", "etcdutl snapshot restore", ours("history "+key+" "+location, "= bad"), restore)
@@ -123,6 +131,19 @@ func (s *sized) compareCommands(data shape, times int) {
 	_, err := s.client.Compact(s.Context(), good+1, clientv3.WithCompactPhysical())
 	check(s, err)
 	row("revert, from the archive", "etcdutl snapshot restore", ours(revert, "1 to restore"), restore)
+	if !data.hasLeases && keys > 1 { // revert leaves keys with a lease alone
+		s.deleteAll()
+		all := s.run(thisRelease, fmt.Sprintf("revert --yes --until now --prefix /app/ --revision %d", filled))
+		row("revert --yes, all keys", "writing them", s.says(all, fmt.Sprint(keys, " restored")), filling)
+	}
+}
+
+// beside formats a time with its floor, if that was measured.
+func beside(seconds, floor float64) string {
+	if floor == 0 {
+		return fmt.Sprintf("%.2f s", seconds)
+	}
+	return fmt.Sprintf("%.2f s : %.2f s = %.1f", seconds, floor, seconds/floor)
 }
 
 // best runs a command twice, and returns the faster run. It deletes what the command leaves.

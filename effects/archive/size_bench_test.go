@@ -13,7 +13,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -196,27 +195,10 @@ func (s *sized) report(name string, c cost) {
 
 const sameData = "the running cluster has the same data"
 
-func BenchmarkSize_LargeDeletion(b *testing.B) {
-	const keys = 500_000
-	s := newSized(b)
-	s.fill(keys, 30, 500)
-	revert := "revert --prefix /app/ " + s.archive(s.deleteAll)
-	for round := range 20 {
-		s.says(s.run(thisRelease, revert), "500000 to restore")
-		s.report("verify", s.says(s.run(thisRelease, "archive verify"), sameData))
-		b.ReportMetric(float64(round+1), "successes")
-	}
-	s.report("writer", s.run(thisRelease, "archive run --interval 1s", func() { s.fill(1, 1, 1); s.awaitArchive() }))
-	s.report("revert", s.run(thisRelease, revert+" --apply"))
-	if has, _ := s.count(); has != keys {
-		b.Errorf("%d keys are back", has)
-	}
-}
-
 func BenchmarkSize_LargePrefix(b *testing.B) {
 	s := newSized(b)
 	s.fill(230_000, 10_000, 1)
-	revert := "revert --apply --until now --prefix /app/ " + s.archive(func() { s.fill(230, 10_000, 1) })
+	revert := "revert --yes --until now --prefix /app/ " + s.archive(func() { s.fill(230, 10_000, 1) })
 	s.report("some", s.says(s.run(thisRelease, revert), "230 restored"))
 	s.deleteAll()
 	s.report("all", s.says(s.run(thisRelease, revert), "230000 restored"))
@@ -232,32 +214,11 @@ func BenchmarkSize_WriterBehind(b *testing.B) {
 	}
 }
 
-func BenchmarkSize_Verify(b *testing.B) {
-	for _, keys := range []int{500_000, 5_000_000} {
-		b.Run(fmt.Sprint(keys), func(b *testing.B) {
-			s := newSized(b)
-			s.fill(keys, 30, 500)
-			s.archive(func() { s.fill(100, 30, 1) })
-			_, revision := s.count()
-			_, err := s.client.Compact(b.Context(), revision-50, clientv3.WithCompactPhysical()) // the expensive case
-			check(b, err)
-			c := s.says(s.run(thisRelease, "archive verify"), sameData)
-			s.report("verify", c)
-			b.ReportMetric(c.processor, "processor-s")
-		})
-	}
-}
-
-// afterDay returns an archive of a day with two writes a second, to 300 keys.
-func afterDay(b *testing.B, size int) *sized {
+// The archive has a day with two writes a second, to 300 keys.
+func BenchmarkSize_History(b *testing.B) {
 	s := newSized(b)
 	s.archive(func() { s.fill(1, 1, 1) })
-	archive.AppendDay(b, s.store, 300, size)
-	return s
-}
-
-func BenchmarkSize_History(b *testing.B) {
-	s := afterDay(b, 100)
+	archive.AppendDay(b, s.store, 300, 100)
 	folders, err := s.store.Folders(b.Context())
 	check(b, err)
 	for hour := 1; hour < 24; hour++ { // the last week has hourly snapshots, of which history reads only the names
@@ -270,18 +231,4 @@ func BenchmarkSize_History(b *testing.B) {
 	}
 	b.ReportMetric(c.seconds, "history-s")
 	b.ReportMetric(c.processor, "history-processor-s")
-}
-
-func BenchmarkSize_Day(b *testing.B) {
-	s := afterDay(b, 3000)
-	file := filepath.Join(b.TempDir(), "snapshot.db")
-	b.ReportMetric(s.run(thisRelease, "restore --out "+file).seconds, "restore-s")
-	d, start := instanceFor(b, "3.7")
-	data, err := d.StagingFile(start.Token, func(path string) error { return os.Rename(file, path) })
-	check(b, err)
-	defer data.Close()
-	check(b, data.Place(b.Context(), 1000, start))
-	size, err := d.StagedSize(start.Token)
-	check(b, err)
-	b.ReportMetric(float64(size)/1e6, "database-MB")
 }
