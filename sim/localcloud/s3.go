@@ -139,7 +139,7 @@ func writeS3(w http.ResponseWriter, r *http.Request, out any) {
 		h.Set("Last-Modified", out.LastModified.Format(http.TimeFormat))
 		// No copy is made, because a client that reads the header of a large snapshot would wait for it.
 		body, _ := out.Body.(awsfake.Body) // the fake returns no other
-		if r.Header.Get("Range") != "" { // aws s3 cp reads a large object in parts
+		if r.Header.Get("Range") != "" {   // aws s3 cp reads a large object in parts
 			http.ServeContent(w, r, "", *out.LastModified, body)
 			return
 		}
