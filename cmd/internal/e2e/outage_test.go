@@ -72,7 +72,15 @@ func (o outage) test(t *testing.T) {
 	if o.report != "" {
 		eventually(ctx, t, func() error { return reports(ctx, &in, o.report, o.cause) })
 		time.Sleep(time.Until(in.Launched.Add(options.HookTimeout + 5*time.Second)))
-		v := r.Look(ctx)
+		v, err := r.Wait(ctx, func(v *clusterview.View) error { // a look that times out lists nothing
+			if _, isListed := v.Instance(in.ID); !isListed {
+				return errors.New("the instance is not listed")
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 		if now, _ := v.Instance(in.ID); now.Lifecycle != "Pending:Wait" {
 			t.Fatalf("the launching hook does not hold the instance: it is %q and %s", now.Lifecycle, now.State)
 		}
