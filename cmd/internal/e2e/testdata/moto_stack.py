@@ -18,7 +18,7 @@ plain_parameters = Stack.parameter_list.fget
 
 
 def clean_json(value, resources):
-    """CloudFormation omits an item of a list that is AWS::NoValue, and EC2 takes the root volume's size from the image."""
+    """CloudFormation omits a list item that is AWS::NoValue, and EC2 takes the root volume's size from the image."""
     result = plain_clean_json(value, resources)
     if isinstance(result, dict) and result.get("DeviceName") == "/dev/xvda" and "Ebs" in result:
         result["Ebs"].setdefault("VolumeSize", 8)
@@ -30,7 +30,8 @@ def clean_json(value, resources):
 def parameters(stack):
     """CloudFormation lists the name of an SSM parameter as its value, and not what it resolves to."""
     resources = stack.resource_map
-    name = resources.input_parameters.get("ImageId") or resources._template.get("Parameters", {}).get("ImageId", {}).get("Default")
+    default = resources._template.get("Parameters", {}).get("ImageId", {}).get("Default")
+    name = resources.input_parameters.get("ImageId") or default
     return [{**p, "ParameterValue": name} if p["ParameterKey"] == "ImageId" else p for p in plain_parameters(stack)]
 
 
