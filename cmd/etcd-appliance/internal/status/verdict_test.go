@@ -69,7 +69,7 @@ func TestVerdict_NamesWhatMattersMost(t *testing.T) {
 		"cut off from its peers":                                  {cutOff(states.Yes), advice, "warn Member isolated. The cluster serves clients"},
 		"a replacement during an outage":                          {replacement, nil, "bad Quorum lost."},
 		"a restore":                                               {func(o *states.Observation) { replacement(o); restores(o) }, advice, "bad Restoring. Clients cannot write until i-b has restored"},
-		"its review":                                              {restores, advice, "warn Approval pending."},
+		"its start, while the old cluster serves":                 {restores, advice, "bad Restoring. i-b is replacing the cluster"},
 		"its review, by the member itself":                        {func(o *states.Observation) { restores(o); o.Disk.Unapproved = true }, nil, "bad Approval pending. Applications cannot connect until you approve the restored data: run etcd-appliance restore --cluster on i-a."},
 		"a member outside EC2":                                    {foreign, nil, "warn Needs attention. etcd-2 is a member outside the group"},
 		"an election":                                             {lost(2 * time.Second), nil, "warn No leader. i-a reaches no leader. An election takes a few seconds, in which clients cannot write."},
