@@ -15,9 +15,7 @@ func (e *Effects) observeEncryption() {
 	disk := &e.facts.Disk
 	e.facts.Certificates = (disk.Encryption.PlainPeers() || disk.Encryption == states.PeersEncrypted && e.facts.PlainHTTP == states.No) && e.Authority.Valid()
 	e.observeKeys()
-	if e.PermitHTTP != nil {
-		e.PermitHTTP(disk.Encryption.PlainClients() || disk.State == states.DiskEmpty && e.clusterIsPlain())
-	}
+	e.Peers.PermitHTTP(disk.Encryption.PlainClients() || disk.State == states.DiskEmpty && e.clusterIsPlain())
 }
 
 // clusterIsPlain reports whether a new instance can find a cluster whose members use HTTP: an

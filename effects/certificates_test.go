@@ -72,7 +72,7 @@ func TestClientURL_FollowsEncryption(t *testing.T) {
 func TestPermitHTTP_UntilClusterIsEncrypted(t *testing.T) {
 	var permitted bool
 	r := newRig(t, func(_ *rig, o *Options) {
-		o.Key, o.Authority, o.PermitHTTP = "alias/a", stubAuthority{}, func(p bool) { permitted = p }
+		o.Key, o.Authority, o.Peers = "alias/a", stubAuthority{}, permittingPeers{o.Peers, &permitted}
 	})
 	for e, want := range map[states.Encryption]bool{
 		states.AsConfigured: false, states.Unencrypted: true, states.Certified: true, states.PeersEncrypted: true, states.Encrypted: false,
@@ -89,7 +89,7 @@ func TestPermitHTTP_UntilClusterIsEncrypted(t *testing.T) {
 func TestPermitHTTP_NewInstanceFindsClusterWithoutTLS(t *testing.T) {
 	var permitted bool
 	r := newRig(t, func(_ *rig, o *Options) {
-		o.Key, o.Authority, o.PermitHTTP = "alias/a", stubAuthority{}, func(p bool) { permitted = p }
+		o.Key, o.Authority, o.Peers = "alias/a", stubAuthority{}, permittingPeers{o.Peers, &permitted}
 	})
 	r.facts.Disk = states.Disk{State: states.DiskEmpty}
 	address, plain, encrypted := states.Record{Name: "a.b."}, states.Record{Name: "_etcd-client._tcp.a.b."}, states.Record{Name: "_etcd-client-ssl._tcp.a.b."}
@@ -112,3 +112,11 @@ func TestPermitHTTP_NewInstanceFindsClusterWithoutTLS(t *testing.T) {
 		}
 	}
 }
+
+// permittingPeers records whether HTTP is permitted.
+type permittingPeers struct {
+	Peers
+	isPermitted *bool
+}
+
+func (p permittingPeers) PermitHTTP(isPermitted bool) { *p.isPermitted = isPermitted }

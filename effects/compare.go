@@ -127,25 +127,13 @@ func (o *Options) dataAt(ctx context.Context, members []states.Member, revision 
 }
 
 func (e *Effects) raiseCorrupt(endpoints []string) task {
-	return silent(func(ctx context.Context) error {
-		if e.RaiseCorrupt == nil {
-			return errors.ErrUnsupported
-		}
-		return e.RaiseCorrupt(ctx, endpoints)
-	})
-}
-
-// Witness compares members with the archive. All methods return at once.
-type Witness interface {
-	Inspect() states.ArchiveMatch
-	// Start starts a comparison, unless one runs. The function returns the members' data at a revision.
-	Start(cluster uint64, ask func(ctx context.Context, revision int64) ([]states.MemberData, error))
+	return silent(func(ctx context.Context) error { return e.V3.RaiseCorrupt(ctx, endpoints) })
 }
 
 func (e *Effects) consultArchive() {
 	voters := slices.DeleteFunc(slices.Clone(e.facts.Cluster.Members), func(m states.Member) bool { return m.Learner })
-	if e.Witness != nil {
-		e.Witness.Start(e.facts.Cluster.ID, func(ctx context.Context, revision int64) ([]states.MemberData, error) {
+	if e.Archive != nil {
+		e.Archive.StartMatch(e.facts.Cluster.ID, func(ctx context.Context, revision int64) ([]states.MemberData, error) {
 			ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 			defer cancel()
 			return e.dataAt(ctx, voters, revision)

@@ -17,7 +17,7 @@ const (
 
 // refreshConnections has the leader connect to each healthy voter as a new client does.
 func (e *Effects) refreshConnections() {
-	if local := e.facts.Local(); e.Connect != nil && local.Serves() && local.Leader == local.MemberID {
+	if local := e.facts.Local(); local.Serves() && local.Leader == local.MemberID {
 		e.refresh(&e.connections, connectEvery)
 	} else {
 		e.refusing = nil
@@ -34,7 +34,7 @@ func (e *Effects) askConnections() task {
 	}
 	return func(ctx context.Context) (func(), error) {
 		failed := make([]error, len(voters))
-		e.Parallel(len(voters), func(i int) { failed[i] = e.Connect(ctx, voters[i].ClientURL) })
+		e.Parallel(len(voters), func(i int) { failed[i] = e.V3.Connect(ctx, voters[i].ClientURL) })
 		return func() {
 			refusing := map[uint64]unhealthy{}
 			for i := range voters {

@@ -32,17 +32,17 @@ type serverRun struct {
 func (e *Effects) observeForced() bool {
 	f, w := &e.facts, &e.forced
 	switch {
-	case e.Forced == nil || f.Disk.State != states.DiskMember:
+	case f.Disk.State != states.DiskMember:
 		w.isForced = false
 	case f.Process.Running == states.Yes:
 		isListed := f.Cluster.Known == states.Yes && f.Cluster.At.After(f.Process.Started)
 		run := serverRun{f.Process.PID, f.Disk.KnownVoters, isListed && len(f.Cluster.Members) == 1}
 		if run != w.run {
 			mayBeForced := run.pid != w.known || run.isAlone || w.isForced
-			*w = forcedWatch{known: run.pid, run: run, isForced: mayBeForced && e.Forced()}
+			*w = forcedWatch{known: run.pid, run: run, isForced: mayBeForced && e.Disk.IsForced()}
 		}
 	case w.isForced || e.wasIdle():
-		w.isForced = e.Forced()
+		w.isForced = e.Disk.IsForced()
 	}
 	return w.isForced
 }
@@ -63,5 +63,5 @@ func (e *Effects) isTerminating() bool {
 // isLogDamaged does not rely on the exit of the server, which can fail before it reads the log.
 func (e *Effects) isLogDamaged() bool {
 	isStopped := e.facts.Process.Running == states.No && e.facts.Disk.State == states.DiskMember
-	return e.LogDamaged != nil && isStopped && e.isTerminating() && e.LogDamaged()
+	return isStopped && e.isTerminating() && e.Disk.IsLogDamaged()
 }

@@ -30,11 +30,11 @@ func PeerDaemonOf(disk states.DiskState, served states.Fact, rebooted map[string
 func (e *Effects) askHolders() task {
 	holders, before := states.Holders{At: e.Now()}, e.facts.Holders.Instances
 	peers := slices.DeleteFunc(slices.Clone(e.facts.Peers), func(p states.Peer) bool {
-		return e.AskDaemon == nil || !states.IsInstanceID(p.InstanceID) // the hosts of --join run no daemon
+		return !states.IsInstanceID(p.InstanceID) // the hosts of --join run no daemon
 	})
 	return func(ctx context.Context) (func(), error) {
 		daemons := make([]PeerDaemon, len(peers))
-		e.Parallel(len(peers), func(i int) { daemons[i] = e.AskDaemon(ctx, peers[i].Address) })
+		e.Parallel(len(peers), func(i int) { daemons[i] = e.Daemons.Ask(ctx, peers[i].Address) })
 		for i, d := range daemons {
 			id := peers[i].InstanceID
 			switch {

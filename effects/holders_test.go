@@ -1,7 +1,6 @@
 package effects
 
 import (
-	"context"
 	"slices"
 	"testing"
 	"time"
@@ -12,7 +11,7 @@ import (
 func TestAskHolders_ListsOtherInstancesWithData(t *testing.T) {
 	for disk, holds := range map[states.DiskState]bool{states.DiskMember: true, states.DiskBroken: true, states.DiskEmpty: false, states.DiskUnknown: false} {
 		r := newRig(t, func(_ *rig, o *Options) {
-			o.AskDaemon = func(context.Context, string) PeerDaemon { return PeerDaemon{Disk: disk} }
+			o.Daemons = stubDaemons(func() PeerDaemon { return PeerDaemon{Disk: disk} })
 		})
 		r.know()
 		r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
@@ -29,7 +28,7 @@ func TestAskHolders_ListsOtherInstancesWithData(t *testing.T) {
 func TestAskHolders_SkipsExternalHosts(t *testing.T) {
 	r := newRig(t, func(_ *rig, o *Options) {
 		o.Existing = []string{"192.0.2.1"}
-		o.AskDaemon = func(context.Context, string) PeerDaemon { return PeerDaemon{Disk: states.DiskMember} }
+		o.Daemons = stubDaemons(func() PeerDaemon { return PeerDaemon{Disk: states.DiskMember} })
 	})
 	r.know()
 	r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
@@ -41,7 +40,7 @@ func TestAskHolders_SkipsExternalHosts(t *testing.T) {
 func TestAskHolders_KeepsHolderUntilItReportsEmptyDisk(t *testing.T) {
 	var disk states.DiskState
 	r := newRig(t, func(_ *rig, o *Options) {
-		o.AskDaemon = func(context.Context, string) PeerDaemon { return PeerDaemon{Disk: disk} }
+		o.Daemons = stubDaemons(func() PeerDaemon { return PeerDaemon{Disk: disk} })
 	})
 	r.know()
 	others := r.ids[1:]
@@ -65,7 +64,7 @@ func TestAskHolders_KeepsHolderUntilItReportsEmptyDisk(t *testing.T) {
 func TestAskHolders_LearnsOfRebootsWithoutMovingThem(t *testing.T) {
 	var reported PeerDaemon
 	r := newRig(t, func(_ *rig, o *Options) {
-		o.AskDaemon = func(context.Context, string) PeerDaemon { return reported }
+		o.Daemons = stubDaemons(func() PeerDaemon { return reported })
 	})
 	r.know()
 	id, want := r.ids[1], r.now.Add(-time.Minute)

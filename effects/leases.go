@@ -32,7 +32,7 @@ const cutOffTTL = 2 * states.RenewEvery
 
 // refreshLeases runs only where the leadership can be moved.
 func (e *Effects) refreshLeases() {
-	if f := &e.facts; e.Leases != nil && f.Local().Serves() && f.Process.Minor.MovesLeader() {
+	if f := &e.facts; !e.IsDryRun && f.Local().Serves() && f.Process.Minor.MovesLeader() {
 		every := states.RenewEvery
 		if f.ArchiveAccess.Works != states.Unknown {
 			every = states.ProbeReadEvery
@@ -48,12 +48,12 @@ func (e *Effects) askLeases() task {
 	others := slices.DeleteFunc(slices.Clone(f.Cluster.Members), func(m states.Member) bool { return m.ID == own || m.Learner || !m.Ours() })
 	exchange := e.askCutOff(endpoint)
 	return func(ctx context.Context) (func(), error) {
-		err := e.Leases.Renew(ctx, endpoint, daemonLease(own), daemonLeaseTTL)
+		err := e.V3.Renew(ctx, endpoint, daemonLease(own), daemonLeaseTTL)
 		renewed := map[uint64]time.Time{}
 		for i := 0; err == nil && i < len(others); i++ {
 			var age time.Duration
 			var exists bool
-			if age, exists, err = e.Leases.Age(ctx, endpoint, daemonLease(others[i].ID)); exists {
+			if age, exists, err = e.V3.Age(ctx, endpoint, daemonLease(others[i].ID)); exists {
 				renewed[others[i].ID] = at.Add(-age)
 			}
 		}
@@ -78,12 +78,12 @@ func (e *Effects) askCutOff(endpoint string) func(context.Context) states.Daemon
 	reads := f.Archive.Configured && leader != f.Local().MemberID
 	return func(ctx context.Context) (sign states.DaemonLease) {
 		if shows {
-			_ = e.Leases.Renew(ctx, endpoint, cutOffLease(leader), cutOffTTL)
+			_ = e.V3.Renew(ctx, endpoint, cutOffLease(leader), cutOffTTL)
 		}
 		if !reads {
 			return sign
 		}
-		if age, exists, err := e.Leases.Age(ctx, endpoint, cutOffLease(leader)); err == nil && exists {
+		if age, exists, err := e.V3.Age(ctx, endpoint, cutOffLease(leader)); err == nil && exists {
 			sign = states.DaemonLease{Member: leader, Last: at.Add(-age)}
 		}
 		return sign

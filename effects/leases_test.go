@@ -1,7 +1,6 @@
 package effects
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -43,17 +42,18 @@ func TestLeases_StaySilentThroughElection(t *testing.T) {
 
 func TestConnections_AreClosedAfterFailingFor30Seconds(t *testing.T) {
 	now, failure := time.Unix(1000, 0), errors.New("reset")
-	var result error
+	server := &stubV3{}
 	e := New(Options{
 		Now: func() time.Time { return now }, Parallel: func(_ int, f func(int)) { f(0) },
-		Connect: func(context.Context, string) error { return result },
+		V3: server,
 	})
 	e.facts.Cluster.Members = []states.Member{{ID: 1, Health: states.Yes}}
 	for i, step := range []struct {
 		result error
 		closed bool
 	}{{failure, false}, {nil, false}, {failure, false}, {failure, false}, {failure, false}, {failure, true}, {nil, false}} {
-		result, now = step.result, now.Add(connectEvery)
+		server.connectErr = step.result
+		now = now.Add(connectEvery)
 		deliver, _ := e.askConnections()(t.Context())
 		deliver()
 		if e.trackHealth(e.facts.Cluster.Members); e.facts.Cluster.Members[0].RefusesClients != step.closed {

@@ -10,7 +10,7 @@ import (
 func (e *Effects) askMark() task {
 	began := e.Now()
 	return func(ctx context.Context) (func(), error) {
-		cluster, at, err := e.NewestMark(ctx, began)
+		cluster, at, err := e.Archive.NewestMark(ctx, began)
 		if err != nil {
 			return func() { e.facts.Mark.Error = err.Error() }, err
 		}

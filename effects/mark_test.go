@@ -14,11 +14,11 @@ func TestAskMark_ReadsOnDemandAndKeepsResultAfterFailure(t *testing.T) {
 	var failure error
 	reads, need := 0, states.Needs{Mark: time.Second}
 	r := newRig(t, func(r *rig, o *Options) {
-		o.NewestMark = func(_ context.Context, now time.Time) (uint64, time.Time, error) {
+		o.Archive = markedArchive{newest: func(now time.Time) (uint64, time.Time, error) {
 			reads++
 			r.now = r.now.Add(time.Millisecond)
 			return 7, now.Add(-time.Minute), failure
-		}
+		}}
 	})
 	r.know()
 	if r.turn(states.Needs{}); reads != 0 {
@@ -55,4 +55,16 @@ func TestAskMark_StaysUnreadWithoutArchive(t *testing.T) {
 	if r.turn(states.Needs{Mark: time.Second}); r.Observe().Mark != (states.Mark{}) {
 		t.Errorf("%+v", r.Observe().Mark)
 	}
+}
+
+// markedArchive has only marks.
+type markedArchive struct {
+	Archive
+	newest func(now time.Time) (uint64, time.Time, error)
+}
+
+func (markedArchive) Earlier() states.Earlier { return states.Earlier{Known: true} }
+
+func (a markedArchive) NewestMark(_ context.Context, now time.Time) (uint64, time.Time, error) {
+	return a.newest(now)
 }

@@ -75,7 +75,7 @@ func TestStartEtcd_RefreshesCluster(t *testing.T) {
 // No restart follows the stop, so the hook would be completed before the log was read.
 func TestObserve_ReadsLogImmediatelyAfterFinalStop(t *testing.T) {
 	for _, terminating := range []states.Fact{states.No, states.Yes} {
-		r := newRig(t, func(_ *rig, o *Options) { o.Forced = func() bool { return true } })
+		r := newRig(t, func(r *rig, _ *Options) { r.disk.isForced = true })
 		r.disk.state.State, r.facts.Ending.Terminating = states.DiskMember, terminating
 		r.process.state = states.Process{Running: states.No, Reason: states.ExitStopped, Exited: r.now}
 		if got := r.Observe().Disk.Forced; got != (terminating == states.Yes) {

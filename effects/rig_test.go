@@ -35,6 +35,7 @@ type rig struct {
 	peers   stubPeers
 	process *stubProcess
 	disk    *stubDisk
+	v3      stubV3
 
 	hold bool
 	held []job
@@ -64,8 +65,10 @@ func newRig(t *testing.T, change func(*rig, *Options)) *rig {
 	me := r.ids[0]
 	o := Options{
 		IMDS: r.cloud.IMDS(me), EC2: r.cloud.EC2(me), AutoScaling: r.cloud.AutoScaling(me), Route53: r.cloud.Route53(me),
-		Etcd: r.etcd, Peers: r.peers, Process: r.process, Disk: r.disk,
-		Now: func() time.Time { return r.now }, Spawn: r.spawn, WithTimeout: context.WithTimeout, Parallel: oneByOne, Log: zerolog.Nop(),
+		Etcd: r.etcd, Peers: r.peers, Process: r.process, Disk: r.disk, V3: &r.v3,
+		Daemons: stubDaemons(func() PeerDaemon { return PeerDaemon{} }), Archiver: idleArchiver{}, Reviewer: idleReviewer{},
+		KeyFits: func(string) error { return nil },
+		Now:     func() time.Time { return r.now }, Spawn: r.spawn, WithTimeout: context.WithTimeout, Parallel: oneByOne, Log: zerolog.Nop(),
 		Named: func(group string) (string, error) { return group, nil }, HostedZone: "elephant.example.org",
 		ClientPort: 2379, PeerPort: 2380, Wanted: states.MinorVersion{Major: 3, Minor: 7},
 	}

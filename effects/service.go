@@ -18,7 +18,7 @@ func (e *Effects) refreshService() {
 	f := &e.facts
 	hangs := e.cluster.busy && f.Now.Sub(e.cluster.asked) > quorumReadTimeout/2
 	doubtful := hangs || !e.probe.since.IsZero() || !f.Service.Stuck.IsZero()
-	if e.Probe == nil || f.Local().Serves() && !doubtful || !f.HasFormed() {
+	if f.Local().Serves() && !doubtful || !f.HasFormed() {
 		f.Service = states.Service{}
 		return
 	}
@@ -80,7 +80,7 @@ func (e *Effects) otherVoters() (list []states.Member) {
 func (q *serviceQuery) run(ctx context.Context) {
 	s, responds := &q.now, false
 	if q.local != "" {
-		h := CheckHealth(ctx, q.Probe, q.WithTimeout, q.local, 0)
+		h := CheckHealth(ctx, q.Etcd, q.WithTimeout, q.local, 0)
 		s.Applied, s.Leaderless = cmp.Or(h.Applied, q.applied), errors.Is(h.Err, errNoLeader)
 		overloaded := errors.Is(h.Err, errStalled) && h.Applied > q.applied
 		// A server that rejects this daemon may serve others.
@@ -93,7 +93,7 @@ func (q *serviceQuery) run(ctx context.Context) {
 	q.health = make([]Health, len(q.others))
 	q.Parallel(len(q.others), func(i int) {
 		m := &q.others[i]
-		q.health[i] = CheckHealth(ctx, q.Probe, q.WithTimeout, m.ClientURL, 0)
+		q.health[i] = CheckHealth(ctx, q.Etcd, q.WithTimeout, m.ClientURL, 0)
 		s.Others[i] = states.Probe{Address: m.Address, Serves: q.health[i].serves()}
 	})
 	s.Alone = responds && !slices.ContainsFunc(q.health, func(h Health) bool { return h.MemberID != 0 })
@@ -114,8 +114,8 @@ func (h Health) serves() states.Fact {
 }
 
 func (e *Effects) shedClients() (err error) {
-	if e.stopShedding == nil && e.ShedClients != nil {
-		e.stopShedding, err = e.ShedClients(e.facts.Self.Address)
+	if e.stopShedding == nil {
+		e.stopShedding, err = e.Process.ShedClients(e.facts.Self.Address)
 	}
 	e.facts.Shedding = e.stopShedding != nil
 	return err

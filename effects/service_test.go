@@ -31,7 +31,7 @@ func TestService_TellsIsolationFromOverload(t *testing.T) {
 				}
 			}
 			q := serviceQuery{
-				Options: &Options{Probe: etcd, WithTimeout: context.WithTimeout, Parallel: inTurn},
+				Options: &Options{Etcd: etcd, WithTimeout: context.WithTimeout, Parallel: inTurn},
 				local:   local, others: []states.Member{{ClientURL: second}, {ClientURL: third}},
 			}
 			if q.run(t.Context()); q.now.Alone != c.alone {

@@ -77,7 +77,8 @@ func TestDefragment_NotesTheTimeIfTheServerIsStillBusy(t *testing.T) {
 func TestAskCluster_KnowsWhenDatabaseWasCompactedAndDefragmented(t *testing.T) {
 	r := clustered(t)
 	compacted := r.now.Add(-time.Hour)
-	r.Metrics = func(_ context.Context, endpoint string) (EtcdMetrics, error) {
+	r.MeasuresSpeed = true
+	r.v3.metrics = func(endpoint string) (EtcdMetrics, error) {
 		if endpoint != r.url(0) {
 			t.Errorf("asked %s", endpoint)
 		}

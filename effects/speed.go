@@ -124,7 +124,7 @@ func (e *Effects) askMetrics() task {
 		seen, failed := make([]look, len(ids)), make([]error, len(ids))
 		e.Parallel(len(ids), func(i int) {
 			seen[i].at = at
-			seen[i].EtcdMetrics, failed[i] = e.Metrics(ctx, urls[i])
+			seen[i].EtcdMetrics, failed[i] = e.V3.Metrics(ctx, urls[i])
 		})
 		return func() {
 			speeds := make([]states.Speed, 0, len(ids))

@@ -1,7 +1,6 @@
 package effects
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -14,7 +13,8 @@ func TestAskMetrics_TellsLastingSlownessFromOneMoment(t *testing.T) {
 	r := clustered(t)
 	r.clusterNow(true)
 	seconds, count := map[string]float64{}, 0.0 // of writes so far
-	r.Metrics = func(_ context.Context, endpoint string) (EtcdMetrics, error) {
+	r.MeasuresSpeed = true
+	r.v3.metrics = func(endpoint string) (EtcdMetrics, error) {
 		return EtcdMetrics{Writes: Timing{count, seconds[endpoint]}}, nil
 	}
 	look := func(own, others time.Duration) (a, b states.Speed) {
@@ -47,7 +47,8 @@ func TestAskMetrics_TellsLastingSlownessFromOneMoment(t *testing.T) {
 	if own, _ := look(0, 0); own.Fastest != 0 || own.Write != 0 {
 		t.Errorf("after a restart: %+v", own)
 	}
-	r.Metrics = func(context.Context, string) (EtcdMetrics, error) { return EtcdMetrics{}, errors.New("no answer") }
+	r.MeasuresSpeed = true
+	r.v3.metrics = func(string) (EtcdMetrics, error) { return EtcdMetrics{}, errors.New("no answer") }
 	if own, _ := look(0, 0); own.Member != 0 {
 		t.Errorf("without an answer: %+v", own)
 	}

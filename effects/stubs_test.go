@@ -166,6 +166,8 @@ func (s stubPeers) Ask(_ context.Context, address string) (PeerAnswer, error) {
 	return PeerAnswer{ClusterID: 7, ClusterVersion: version[address], Members: []states.Member{{ID: 1, ClientURL: "http://" + address + ":2379"}}}, err
 }
 
+func (stubPeers) PermitHTTP(bool) {}
+
 func (stubPeers) Data(context.Context, string, int64) (EtcdData, error) {
 	return EtcdData{}, errors.New("i/o timeout")
 }
@@ -205,7 +207,11 @@ func (s *stubProcess) Stop() error {
 	return s.err
 }
 
+func (*stubProcess) ShedClients(string) (stop func(), err error) { return func() {}, nil }
+
 type stubDisk struct {
+	isForced bool
+	logReads int
 	free     uint64
 	measured int // how often its space was asked for
 	state    states.Disk
@@ -232,5 +238,48 @@ func (s *stubDisk) RecordStart(start states.StartEtcd) error {
 	return s.note("start " + start.Minor.String())
 }
 func (s *stubDisk) RecordJoined(string) error { return s.note("joined") }
+
+func (s *stubDisk) RecordReplaced() error { return s.note("replaced") }
+func (*stubDisk) IsLogDamaged() bool      { return false }
+func (*stubDisk) CacheDatabase()          {}
+
+func (s *stubDisk) IsForced() bool {
+	s.logReads++
+	return s.isForced
+}
+
+// stubV3 is a cluster without leases.
+type stubV3 struct {
+	connectErr error
+	metrics    func(endpoint string) (EtcdMetrics, error) // nil: they are zero
+}
+
+func (*stubV3) Renew(context.Context, string, int64, time.Duration) error { return nil }
+func (*stubV3) RaiseCorrupt(context.Context, []string) error              { return nil }
+func (s *stubV3) Connect(context.Context, string) error                   { return s.connectErr }
+
+func (*stubV3) Age(context.Context, string, int64) (time.Duration, bool, error) { return 0, false, nil }
+
+func (s *stubV3) Metrics(_ context.Context, endpoint string) (EtcdMetrics, error) {
+	if s.metrics == nil {
+		return EtcdMetrics{}, nil
+	}
+	return s.metrics(endpoint)
+}
+
+// stubDaemons returns the report of every other daemon.
+type stubDaemons func() PeerDaemon
+
+func (s stubDaemons) Ask(context.Context, string) PeerDaemon { return s() }
+
+// idleArchiver and idleReviewer do nothing. A command that starts them panics.
+type (
+	idleArchiver struct{ Archiver }
+	idleReviewer struct{ Reviewer }
+)
+
+func (idleArchiver) Inspect() states.Archive         { return states.Archive{} }
+func (idleArchiver) DiscardEarly()                   {}
+func (idleReviewer) Inspect(bool, bool) states.Aside { return states.Aside{} }
 
 func readCloser(text string) io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }

@@ -127,10 +127,8 @@ func (e *Effects) applyKey(names string) error {
 	if e.Key == "" && (e.ClientTLS || e.PeerTLS) {
 		return errors.New("ignored: this instance has certificate files")
 	}
-	if e.KeyFits != nil {
-		if err := e.KeyFits(names); err != nil {
-			return fmt.Errorf("ignored: %q %w", names, err)
-		}
+	if err := e.KeyFits(names); err != nil {
+		return fmt.Errorf("ignored: %q %w", names, err)
 	}
 	if e.Key == "" {
 		e.facts.NewKey = names

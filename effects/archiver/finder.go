@@ -28,8 +28,8 @@ type Finder struct {
 // NewFinder returns a finder that does nothing yet.
 func NewFinder(p Ports) *Finder { return &Finder{ports: &p} }
 
-// Inspect returns the last result, and searches again when that is due.
-func (f *Finder) Inspect() states.Earlier {
+// Earlier returns the last result, and searches again when that is due.
+func (f *Finder) Earlier() states.Earlier {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.ports.Clock.Now()

@@ -42,9 +42,9 @@ func TestFinder_WaitsForSnapshotOfLaterCluster(t *testing.T) {
 	p.Store, p.From = snapshots{}, from
 	f := NewFinder(p)
 	find := func() states.Earlier {
-		f.Inspect()
+		f.Earlier()
 		bench.run()
-		return f.Inspect()
+		return f.Earlier()
 	}
 	if found := find(); found.Known || !strings.Contains(found.Error, archive.ClusterID(8)) {
 		t.Errorf("without the snapshot: %+v", found)

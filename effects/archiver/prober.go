@@ -29,9 +29,9 @@ var errNoResponse = errors.New("S3 does not respond")
 // NewProber returns a prober that does nothing yet.
 func NewProber(p Ports) *Prober { return &Prober{ports: &p} }
 
-// Inspect returns the last result, and probes again when that is due. It forgets the result if none
+// Access returns the last result, and probes again when that is due. It forgets the result if none
 // is wanted.
-func (p *Prober) Inspect(wanted bool) states.ArchiveAccess {
+func (p *Prober) Access(wanted bool) states.ArchiveAccess {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.ports.Clock.Now()

@@ -46,9 +46,9 @@ func newFailingVerifier() failingVerifier {
 // later returns the facts after the result was read again.
 func (f failingVerifier) later() states.Verification {
 	f.bench.now = f.bench.now.Add(laterReread)
-	f.Inspect(7)
+	f.Verification(7)
 	f.bench.run()
-	return f.Inspect(7)
+	return f.Verification(7)
 }
 
 func TestVerifier_KnowsSinceWhenItFailsUntilAnyInstanceSucceeds(t *testing.T) {
@@ -56,7 +56,7 @@ func TestVerifier_KnowsSinceWhenItFailsUntilAnyInstanceSucceeds(t *testing.T) {
 	f.later()
 	first := f.bench.now
 	for range 3 {
-		f.Start(7, "")
+		f.StartVerification(7, "")
 		f.bench.run()
 		attempt := f.bench.now
 		if got := f.later(); !got.FailingSince.Equal(first) || !got.Failed.Equal(attempt) {

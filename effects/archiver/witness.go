@@ -19,15 +19,15 @@ type Witness struct {
 // NewWitness returns a witness that does nothing yet.
 func NewWitness(p Ports) *Witness { return &Witness{ports: &p} }
 
-// Inspect returns the result of the last comparison.
-func (w *Witness) Inspect() states.ArchiveMatch {
+// Match returns the result of the last comparison.
+func (w *Witness) Match() states.ArchiveMatch {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.last
 }
 
-// Start compares the members of a cluster with its archive, unless that runs.
-func (w *Witness) Start(cluster uint64, ask func(context.Context, int64) ([]states.MemberData, error)) {
+// StartMatch compares the members of a cluster with its archive, unless that runs.
+func (w *Witness) StartMatch(cluster uint64, ask func(context.Context, int64) ([]states.MemberData, error)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.last.Running {

@@ -8,7 +8,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/internal/shed"
 )
 
-// ShedClients is the port of that name in effects.Options.
+// ShedClients implements [effects.Process].
 func (s *Supervisor) ShedClients(address string) (stop func(), err error) {
 	own, err := netip.ParseAddr(address)
 	if err != nil {

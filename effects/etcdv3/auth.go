@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
 	"github.com/etcd-appliance/etcd-appliance/effects/noop"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -24,12 +23,10 @@ func (e *Etcd) Auth(ctx context.Context, endpoints []string) (states.Fact, error
 
 // authStatus has no revision before 3.5, where only a read that requires a user shows the status.
 func (e *Etcd) authStatus(ctx context.Context, endpoints []string) (*pb.AuthStatusResponse, error) {
-	http := etcdv2.New(etcdv2.Config{TLS: e.config.TLS})
-	defer http.Close()
 	return request(ctx, e, endpoints, func(s *server, ctx context.Context) (*pb.AuthStatusResponse, error) {
 		var status *pb.AuthStatusResponse
 		var err error
-		if http.KnowAuthStatus(ctx, s.endpoint) {
+		if e.http.KnowAuthStatus(ctx, s.endpoint) {
 			status, err = pb.NewAuthClient(s.ActiveConnection()).AuthStatus(ctx, &pb.AuthStatusRequest{})
 		} else {
 			_, err = s.Get(ctx, noop.Key)

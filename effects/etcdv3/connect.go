@@ -13,7 +13,7 @@ import (
 // preface begins every HTTP/2 connection, with an empty SETTINGS frame (RFC 9113, section 3.4).
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
-// Connect implements [effects.Options.Connect]. It waits for the server's first byte, because the
+// Connect implements [effects.V3]. It waits for the server's first byte, because the
 // kernel completes the TCP handshake even if etcd accepts nothing.
 func (e *Etcd) Connect(ctx context.Context, endpoint string) error {
 	scheme, host, _ := strings.Cut(endpoint, "://")

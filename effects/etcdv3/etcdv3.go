@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
@@ -32,13 +33,17 @@ type Config struct {
 // Etcd implements [effects.Etcd]. It may be used concurrently.
 type Etcd struct {
 	config Config
+	http   *etcdv2.Etcd // for what a server offers only over HTTP
 
 	mu      sync.Mutex
 	servers map[string]*server
 	leases  map[string]clientv3.LeaseID // of the locks that this daemon holds, by key
 }
 
-var _ effects.Etcd = (*Etcd)(nil)
+var (
+	_ effects.Etcd = (*Etcd)(nil)
+	_ effects.V3   = (*Etcd)(nil)
+)
 
 // New returns a client that has no connections yet.
 func New(config Config) *Etcd {
@@ -51,7 +56,15 @@ func New(config Config) *Etcd {
 	if config.Reconnect <= 0 {
 		config.Reconnect = time.Second
 	}
-	return &Etcd{config: config, servers: map[string]*server{}, leases: map[string]clientv3.LeaseID{}}
+	return &Etcd{
+		config: config, http: etcdv2.New(etcdv2.Config{TLS: config.TLS}),
+		servers: map[string]*server{}, leases: map[string]clientv3.LeaseID{},
+	}
+}
+
+// Metrics implements [effects.V3].
+func (e *Etcd) Metrics(ctx context.Context, endpoint string) (effects.EtcdMetrics, error) {
+	return e.http.Metrics(ctx, endpoint)
 }
 
 // server returns the client of one endpoint.
@@ -97,6 +110,7 @@ func (e *Etcd) hasOldName(s *server) bool {
 
 // Close closes every connection.
 func (e *Etcd) Close() {
+	e.http.Close()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for endpoint, s := range e.servers { // in any order: all are closed

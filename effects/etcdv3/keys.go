@@ -114,7 +114,7 @@ func (e *Etcd) Disarm(ctx context.Context, endpoints []string, alarm string) err
 	})
 }
 
-// RaiseCorrupt implements [effects.Options.RaiseCorrupt]. It names no member, like etcd itself if it
+// RaiseCorrupt implements [effects.V3]. It names no member, like etcd itself if it
 // cannot tell which one is wrong (etcdserver/corrupt.go).
 func (e *Etcd) RaiseCorrupt(ctx context.Context, endpoints []string) error {
 	return e.change(ctx, endpoints, connected, func(ctx context.Context, s *server) error {

@@ -51,7 +51,7 @@ func (c *client) probe(address string) (connect, write error) {
 		case n.Address != address || n.Terminated:
 		case c.world.Network.IsIsolated(n):
 			return errIsolated, errIsolated
-		case n.Daemon.Sheds && !n.Daemon.Paused:
+		case n.Etcd.Sheds() && !n.Daemon.Paused:
 			return effects.ErrRefused, effects.ErrRefused
 		}
 	}

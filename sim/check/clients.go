@@ -45,7 +45,7 @@ func (c *Checker) shedsOnlyStranded() error {
 		if n.Daemon.Agent == nil || n.Daemon.Paused {
 			continue
 		}
-		s, sheds := &c.daemons[n.Daemon].shedding, n.Daemon.Sheds
+		s, sheds := &c.daemons[n.Daemon].shedding, n.Etcd.Sheds()
 		s.needless = count(s.needless, sheds && n.Serves())
 		isFutile := sheds && !served && c.seesOutage(n, true)
 		s.futile = count(s.futile, isFutile)

@@ -159,6 +159,9 @@ type peersView struct {
 // Peers asks other servers on their peer port.
 func (n *Node) Peers() effects.Peers { return peersView{n, n.trust} }
 
+// PermitHTTP implements [effects.Peers]. The fake always falls back to HTTP.
+func (peersView) PermitHTTP(bool) {}
+
 // Catch misses a server that does not answer at once.
 func (v peersView) Catch(ctx context.Context, address string) (effects.PeerAnswer, error) {
 	return v.Ask(ctx, address)

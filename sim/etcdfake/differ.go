@@ -105,16 +105,13 @@ func (c *Cluster) compareData(now time.Time) bool {
 // RaiseAlarm is the call of [Node.RaiseCorrupt].
 const RaiseAlarm Action = "RaiseAlarm"
 
-// RaiseCorrupt returns [effects.Options.RaiseCorrupt] for the daemon of this instance.
-func (n *Node) RaiseCorrupt() func(context.Context, []string) error {
-	c := &client{node: n, trust: n.trust}
-	return func(_ context.Context, endpoints []string) error {
-		return c.change(RaiseAlarm, endpoints, func(p *process) error {
-			err := p.serves()
-			if err == nil {
-				p.disk.cluster.Raise(CorruptAlarm, 0)
-			}
-			return err
-		})
-	}
+// RaiseCorrupt implements [effects.V3].
+func (c *client) RaiseCorrupt(_ context.Context, endpoints []string) error {
+	return c.change(RaiseAlarm, endpoints, func(p *process) error {
+		err := p.serves()
+		if err == nil {
+			p.disk.cluster.Raise(CorruptAlarm, 0)
+		}
+		return err
+	})
 }

@@ -19,8 +19,8 @@ type daemonLease struct {
 	ttl     time.Duration
 }
 
-// Leases returns a client for the daemon of this instance.
-func (n *Node) Leases() effects.Leases { return &client{node: n, trust: n.trust} }
+// V3 returns a new client for the daemon of this instance.
+func (n *Node) V3() effects.V3 { return &client{node: n, trust: n.trust} }
 
 // ageOf counts from the last election at most, because a new leader renews every lease.
 func (c *Cluster) ageOf(id int64) (age time.Duration, exists bool) {

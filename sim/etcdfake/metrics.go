@@ -36,9 +36,9 @@ func (n *Node) measure() {
 	n.measured = now
 }
 
-// Metrics are those of the server at a client URL.
-func (n *Node) Metrics(_ context.Context, endpoint string) (effects.EtcdMetrics, error) {
-	p, err := n.world.route(n.Address, host(endpoint), ClientPort)
+// Metrics implements [effects.V3].
+func (c *client) Metrics(_ context.Context, endpoint string) (effects.EtcdMetrics, error) {
+	p, err := c.node.world.route(c.node.Address, host(endpoint), ClientPort)
 	if err != nil {
 		return effects.EtcdMetrics{}, err
 	}

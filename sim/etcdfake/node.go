@@ -31,12 +31,13 @@ type Node struct {
 	world   *World
 	disk    *disk
 	aside   []*disk
-	kept    []*disk          // that are not deleted when the member has joined again
-	asides  int              // how often data was set aside
-	former  *disk            // what was reviewed last: somebody can have a copy
-	proc    *process         // nil if none runs
-	last    states.Process   // what Inspect answers
-	exits   [supervisors]int // exits in a row, as each daemon counts them
+	kept    []*disk           // that are not deleted when the member has joined again
+	asides  int               // how often data was set aside
+	former  *disk             // what was reviewed last: somebody can have a copy
+	proc    *process          // nil if none runs
+	last    states.Process    // what Inspect answers
+	exits   [supervisors]int  // exits in a row, as each daemon counts them
+	sheds   [supervisors]bool // by supervisor
 	off     bool
 	volumes int // how often its disk was replaced
 	boots   int // how often it was powered off

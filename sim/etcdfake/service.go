@@ -1,6 +1,7 @@
 package etcdfake
 
 import (
+	"context"
 	"errors"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -56,17 +57,31 @@ func (n *Node) SeesDown(other *Node) bool {
 	return errors.Is(err, effects.ErrRefused) || n.Reaches(other) && other.IsLeaderless()
 }
 
-// Connect opens a new connection to the client port of a server, and returns its node.
-func (n *Node) Connect(endpoint string) (*Node, error) {
-	p, err := n.world.route(n.Address, host(endpoint), ClientPort)
-	if err != nil {
-		return nil, err
+// Connect implements [effects.V3].
+func (c *client) Connect(_ context.Context, endpoint string) error {
+	p, err := c.node.world.route(c.node.Address, host(endpoint), ClientPort)
+	switch {
+	case err != nil:
+		return err
+	case p.node.Exhausted:
+		return Timeout
+	case p.node.Sheds():
+		return effects.ErrRefused
 	}
-	if !p.node.Exhausted {
-		return p.node, nil
-	}
-	return nil, Timeout
+	return nil
 }
+
+// ShedClients implements [effects.Process].
+func (v processView) ShedClients(string) (stop func(), err error) {
+	v.sheds[v.supervisor] = true
+	return func() { v.sheds[v.supervisor] = false }, nil
+}
+
+// Sheds reports whether the instance's first daemon sheds the clients of its server.
+func (n *Node) Sheds() bool { return n.sheds[0] }
+
+// StopShedding is the end of that daemon.
+func (n *Node) StopShedding() { n.sheds[0] = false }
 
 // Probe returns why a client gets no response at an address, or else why its write would fail. It writes nothing.
 func (w *World) Probe(address string) (connect, write error) {

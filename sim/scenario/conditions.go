@@ -93,7 +93,7 @@ func parseState(words []string) (func(*world.Node) bool, error) {
 			return m != nil && n.World.Served().Leader() == m.ID
 		}, nil
 	case what == "sheds":
-		return func(n *world.Node) bool { return n.Daemon.Sheds }, nil
+		return func(n *world.Node) bool { return n.Etcd.Sheds() }, nil
 	case what == "is withdrawn":
 		return func(n *world.Node) bool { return !slices.Contains(addressesIn(n.World), n.Address) }, nil
 	case what == "has no etcd":

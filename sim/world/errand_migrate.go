@@ -24,7 +24,7 @@ func (w *World) Migrate(command string, ended func(*Errand)) *Errand {
 	w.Note(command)
 	e.launch(func(ctx context.Context) (err error) {
 		m := &operation.Migrate{
-			Cluster: w.migration(migratingEtcd{old.Etcd(), w}), Join: w.existing(), Group: migratingGroup{w}, Metrics: old.Metrics,
+			Cluster: w.migration(migratingEtcd{old.Etcd(), w}), Join: w.existing(), Group: migratingGroup{w}, Metrics: old.V3().Metrics,
 			Serves: func(ctx context.Context, host string) bool {
 				s, err := old.Etcd().Status(ctx, e.Node.clientURL(host))
 				return err == nil && s.Leader != 0

@@ -111,7 +111,7 @@ func (w *World) writeForever() {
 			nodes = slices.DeleteFunc(w.Running(), func(n *Node) bool { return !n.Serves() })
 		}
 		if len(nodes) > 0 {
-			if n := nodes[w.client.Below(len(nodes))]; !n.Daemon.Sheds {
+			if n := nodes[w.client.Below(len(nodes))]; !n.Etcd.Sheds() {
 				w.write(n.Address)
 			}
 		}

@@ -33,8 +33,10 @@ func (n *Node) askCopies(_ context.Context, address string) ([]states.DataCopy, 
 	return nil, errNoDaemon
 }
 
-// askDaemon implements effects.Options.AskDaemon.
-func (n *Node) askDaemon(_ context.Context, address string) effects.PeerDaemon {
+// daemons implements [effects.Daemons].
+type daemons struct{ *Node }
+
+func (n daemons) Ask(_ context.Context, address string) effects.PeerDaemon {
 	other := n.statusAt(address)
 	if other == nil {
 		return effects.PeerDaemon{}

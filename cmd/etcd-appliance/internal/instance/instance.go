@@ -28,8 +28,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -84,23 +82,13 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	}
 	defer func() { _ = process.Close() }() // etcd keeps running
 	options := outside(c, board, log)
-	etcd, closeEtcd := newEtcd(options.Servers, connect.TLSHere(&c))
+	etcd, v3, closeEtcd := newEtcd(options.Servers, connect.TLSHere(&c))
 	defer closeEtcd()
-	options.Process, options.Disk, options.Etcd = process, renewedDir{dir, renewal}, etcd
-	options.Probe, options.ShedClients = etcd, process.ShedClients
-	options.Forced, options.LogDamaged = dir.IsForced, dir.IsLogDamaged
-	options.RecordReplaced, options.CacheDatabase = dir.RecordReplaced, dir.CacheDatabase
+	options.Process = process
+	options.Disk = renewedDir{dir, renewal}
+	options.Etcd = etcd
+	options.V3 = v3
 	options.Authority = &authority.Change{Keeper: keeper}
-	options.Metrics = etcdv2.New(etcdv2.Config{TLS: connect.TLSHere(&c)}).Metrics
-	v3, isV3 := etcd.(*etcdv3.Etcd)
-	if !isV3 {
-		v3 = etcdv3.New(etcdv3.Config{TLS: connect.TLSHere(&c)})
-		defer v3.Close()
-	}
-	options.RaiseCorrupt, options.Connect = v3.RaiseCorrupt, v3.Connect
-	if !c.DryRun {
-		options.Leases = v3
-	}
 	options.Spawn = spawner(ctx, inbox)
 	log.Info().Str("version", version).Str("cluster", c.ClusterName).Str("wanted", wantedVersion(&c)).
 		Strs("servers", texts(options.Servers)).Bool("dry_run", c.DryRun).Msg("etcd-appliance started")

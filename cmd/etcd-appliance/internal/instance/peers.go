@@ -9,19 +9,24 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 )
 
-// askDaemon returns effects.Options.AskDaemon, or nil if this daemon serves no status. The
-// daemons of a group use the same status port.
-func askDaemon(statusAddress string) func(context.Context, string) effects.PeerDaemon {
-	_, port, err := net.SplitHostPort(statusAddress)
-	if err != nil {
-		return nil
+// daemons implements [effects.Daemons]. The daemons of a group use the same status port.
+type daemons struct {
+	port   string // empty if this daemon serves no status
+	client *http.Client
+}
+
+func newDaemons(statusAddress string) daemons {
+	_, port, _ := net.SplitHostPort(statusAddress)
+	return daemons{port, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+}
+
+func (d daemons) Ask(ctx context.Context, address string) effects.PeerDaemon {
+	if d.port == "" {
+		return effects.PeerDaemon{}
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	return func(ctx context.Context, address string) effects.PeerDaemon {
-		s, err := status.Ask(ctx, client, net.JoinHostPort(address, port))
-		if err != nil { // not reported, because the status port listens on loopback by default
-			return effects.PeerDaemon{}
-		}
-		return effects.PeerDaemonOf(s.Member.Data.Is, s.Clients.Served.Is, s.Rebooted, s.At)
+	s, err := status.Ask(ctx, d.client, net.JoinHostPort(address, d.port))
+	if err != nil { // not reported, because the status port listens on loopback by default
+		return effects.PeerDaemon{}
 	}
+	return effects.PeerDaemonOf(s.Member.Data.Is, s.Clients.Served.Is, s.Rebooted, s.At)
 }

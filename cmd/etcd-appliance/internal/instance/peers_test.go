@@ -21,7 +21,7 @@ func TestAskDaemon_IsZeroWithoutResponse(t *testing.T) {
 		})
 	}))
 	host, port, _ := net.SplitHostPort(server.Listener.Addr().String())
-	ask := askDaemon(":" + port)
+	ask := newDaemons(":" + port).Ask
 	if got := ask(t.Context(), host); got.Disk != states.DiskBroken || !got.SeesQuorum || got.SinceReboot["i-b"] != time.Minute {
 		t.Errorf("a daemon that responds reports %+v", got)
 	}

@@ -38,7 +38,7 @@ func outside(c config.Config, board *status.Board, log zerolog.Logger) effects.O
 	peers := peerport.New(peerport.Config{Port: c.PeerPort, TLS: peerTLS})
 	clients := &awsclient.Clients{Called: board.Called}
 	o := effects.Options{
-		IMDS: awsclient.NewIMDS(), EC2: clients, AutoScaling: clients, Peers: peers, PermitHTTP: peers.PermitHTTP,
+		IMDS: awsclient.NewIMDS(), EC2: clients, AutoScaling: clients, Peers: peers, Daemons: newDaemons(c.StatusAddress),
 		Now: time.Now, WithTimeout: context.WithTimeout, Parallel: clusterview.Parallel, Log: log,
 		Group: c.Group, ClusterName: c.ClusterName, Named: config.ClusterNameOf, HostedZone: c.HostedZone, Bucket: c.Bucket,
 		Wanted: c.EtcdVersion, Exact: c.EtcdExact, Servers: servers, TagEvery: c.TagInterval,
@@ -50,7 +50,7 @@ func outside(c config.Config, board *status.Board, log zerolog.Logger) effects.O
 			}
 			return err
 		},
-		Regions: connect.Regions(&c, board.Called), SecurityGroup: c.PeerSecurityGroup, AskDaemon: askDaemon(c.StatusAddress),
+		Regions: connect.Regions(&c, board.Called), SecurityGroup: c.PeerSecurityGroup, IsDryRun: c.DryRun, MeasuresSpeed: true,
 	}
 	if c.HasAuthority() {
 		o.Key = c.TLS.AuthorityKey
@@ -64,15 +64,16 @@ func outside(c config.Config, board *status.Board, log zerolog.Logger) effects.O
 	return o
 }
 
-// newEtcd returns a client for etcd's client port. It uses the v2 API only if a 2.3 server is
-// installed or no server is known, because otherwise there can be no 2.3 cluster. It uses TLS for
+// newEtcd returns the clients for etcd's client port. They use the v2 API only if a 2.3 server is
+// installed or no server is known, because otherwise there can be no 2.3 cluster. They use TLS for
 // https URLs.
-func newEtcd(installed []states.MinorVersion, tls tlsfiles.Source) (client effects.Etcd, closeAll func()) {
+func newEtcd(installed []states.MinorVersion, tls tlsfiles.Source) (client effects.Etcd, v3 *etcdv3.Etcd, closeAll func()) {
+	v3 = etcdv3.New(etcdv3.Config{TLS: tls})
 	if len(installed) > 0 && !slices.ContainsFunc(installed, speaksV2) {
-		v3 := etcdv3.New(etcdv3.Config{TLS: tls})
-		return v3, v3.Close
+		return v3, v3, v3.Close
 	}
-	return connect.Etcd(tls)
+	client, closeClient := connect.Etcd(tls)
+	return client, v3, func() { closeClient(); v3.Close() }
 }
 
 func speaksV2(m states.MinorVersion) bool { return m.Less(states.MinorVersion{Major: 3}) }

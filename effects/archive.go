@@ -1,0 +1,48 @@
+package effects
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
+)
+
+// Archive is what the daemon learns from the cluster's archive. All methods but NewestMark return
+// immediately.
+type Archive interface {
+	// Earlier returns the data of earlier clusters that was last found.
+	Earlier() states.Earlier
+	// NewestMark returns [states.Mark.Cluster] and [states.Mark.Time].
+	NewestMark(ctx context.Context, now time.Time) (cluster uint64, at time.Time, err error)
+	// Access returns the result of the last probe, and probes while that is wanted.
+	Access(wanted bool) states.ArchiveAccess
+	// Match returns the result of the last comparison of the members with the archive.
+	Match() states.ArchiveMatch
+	// StartMatch starts a comparison, unless one runs. ask returns the members' data at a revision.
+	StartMatch(cluster uint64, ask func(ctx context.Context, revision int64) ([]states.MemberData, error))
+	// Verification returns the last verification of a cluster, which it rereads from time to time.
+	Verification(cluster uint64) states.Verification
+	// StartVerification starts one, unless one runs. The endpoint is the local server's client URL.
+	StartVerification(cluster uint64, endpoint string)
+}
+
+func (e *Effects) observeArchive() {
+	f := &e.facts
+	f.Earlier = states.Earlier{Known: e.Archive == nil}
+	f.Verification = states.Verification{}
+	if e.Archive == nil {
+		return
+	}
+	if f.Claim.Exists == states.No && f.Disk.State == states.DiskEmpty {
+		f.Earlier = e.Archive.Earlier()
+	}
+	if f.Process.Minor.MovesLeader() {
+		f.ArchiveAccess = e.Archive.Access(f.ProbesArchive())
+	}
+	if f.Local().Alarm != "" {
+		f.ArchiveMatch = e.Archive.Match()
+	}
+	if cluster := e.archivedCluster(); cluster != 0 {
+		f.Verification = e.Archive.Verification(cluster)
+	}
+}

@@ -1,0 +1,28 @@
+package archiver
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+)
+
+// Reader implements the port Archive of package effects.
+type Reader struct {
+	*Finder
+	*Prober
+	*Witness
+	*Verifier
+	store archive.Store
+}
+
+// NewReader returns a reader that has sent no request yet.
+func NewReader(p Ports) *Reader {
+	return &Reader{NewFinder(p), NewProber(p), NewWitness(p), NewVerifier(p), p.Store}
+}
+
+// NewestMark returns the cluster and the time of the archive's newest mark.
+func (r *Reader) NewestMark(ctx context.Context, now time.Time) (cluster uint64, at time.Time, err error) {
+	mark, err := archive.NewestMark(ctx, r.store, now)
+	return mark.Cluster, mark.Time, err
+}
