@@ -9,9 +9,10 @@
 // that turn. Nothing waits for the result of a command. A later observation shows the result, and a command that failed
 // is derived again.
 //
-// The name of each file starts with its layer: quorum, fact, question, action, rule, machine. A
-// file uses only its own layer and earlier ones, and no rule uses another (docs/dev/rules.md).
+// The name of each file starts with its layer: quorum, fact, memory, question, action, state, duty,
+// machine. A file uses only its own layer and earlier ones. States and duties are the rules, and no
+// rule uses another (docs/dev/rules.md).
 //
-// Start with machine_transitions.go, the table of states and edges. Then read rule_discovering.go,
+// Start with machine_transitions.go, the table of states and edges. Then read state_discovering.go,
 // the first state of every daemon.
 package states

@@ -12,16 +12,13 @@ type departure struct {
 	hasRequestedRemoval bool      // of the local member
 }
 
-// instanceTerminating is the reason with which a member removes itself.
-const instanceTerminating = "instance is being terminated"
-
 func (d *departure) advance(now time.Time, isViable bool, commands []Command) {
 	if isViable {
 		d.lastViableAt = now
 	}
 	d.hasRequestedRemoval = d.hasRequestedRemoval || slices.ContainsFunc(commands, func(c Command) bool {
 		remove, is := c.(RemoveMember)
-		return is && remove.Why == instanceTerminating
+		return is && remove.IsLeaving
 	})
 }
 

@@ -20,14 +20,7 @@ type serverMemory struct {
 	isExpelled bool // the last turn has reported a removal that is not confirmed
 }
 
-// memberRemoved is the reason for stopping a server that no peer informs of its removal.
-const memberRemoved = "its member was removed"
-
-const expelledText = "etcd exits because a peer address responds with status 403: " +
-	"check for a proxy between the members, another server at the address of a member that is down, " +
-	"or a member that was started with --force-new-cluster"
-
-func (s *serverMemory) advance(o *Observation, commands []Command, reports []Report) {
+func (s *serverMemory) advance(o *Observation, commands []Command, isExpelled bool) {
 	p := &o.Process
 	if o.Local().hasLeader() {
 		s.lastLeaderAt = o.Now
@@ -40,11 +33,11 @@ func (s *serverMemory) advance(o *Observation, commands []Command, reports []Rep
 		s.listedExternal = p.Started
 	}
 	for _, c := range commands {
-		if stop, is := c.(StopEtcd); is && stop.Why == memberRemoved {
+		if stop, is := c.(StopEtcd); is && stop.IsRemoved {
 			s.stoppedRemoved = p.Started
 		}
 	}
-	s.isExpelled = slices.ContainsFunc(reports, func(r Report) bool { return r.Text == expelledText })
+	s.isExpelled = isExpelled
 }
 
 // isServer reports whether the current or last server is the one that started at a time.

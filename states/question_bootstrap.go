@@ -4,52 +4,50 @@ import (
 	"fmt"
 )
 
-// bootstrapDue reports whether this instance, with an empty disk and no running cluster found, may
+// bootstrapDue returns whether this instance, with an empty disk and no running cluster found, may
 // form a new one. Missing answers are never enough: a claim must list this instance, or the
 // instance must be permitted to create one.
-func (t *turn) bootstrapDue() (string, bool) {
+func (t *turn) bootstrapDue() reason {
 	switch {
 	case t.Group.Known != Yes: // the group also contains the name of the cluster
-		return "waiting for the auto-scaling group to be read", false
+		return obstacle("waiting for the auto-scaling group to be read")
 	case t.joinsExisting():
-		return t.existingMissing(), false
+		return obstacle(t.existingMissing())
 	case t.Claim.Store == ClaimNowhere:
-		return t.bootstrapDueWithoutClaim()
+		return unblockedIf(t.bootstrapDueWithoutClaim())
 	case t.Claim.Known != Yes:
-		return "waiting for the bootstrap claim to be read", false
+		return obstacle("waiting for the bootstrap claim to be read")
 	case t.Claim.Foreign != "":
-		return "cannot use the bootstrap claim: " + t.Claim.Foreign, false
+		return obstacle("cannot use the bootstrap claim: " + t.Claim.Foreign)
 	case t.zoneLagsClaim() && t.Claim.Record.State == ClaimPending && !t.inPendingClaim():
-		return "waiting for the hosted zone to be read: it shows whether an earlier cluster has served", false
+		return obstacle("waiting for the hosted zone to be read: it shows whether an earlier cluster has served")
 	case t.lacksClaim() && t.Archive.Configured:
-		return t.publishedName() + " is published but no claim exists: the cluster may be unreachable; if all its instances are terminated, run etcd-appliance restore --cluster", false
+		return obstacle(t.publishedName() + " is published but no claim exists: the cluster may be unreachable; if all its instances are terminated, run etcd-appliance restore --cluster")
 	case t.lacksClaim():
-		return t.publishedName() + " is published but no claim exists: an older cluster may be unreachable; delete the record to allow a new cluster", false
+		return obstacle(t.publishedName() + " is published but no claim exists: an older cluster may be unreachable; delete the record to allow a new cluster")
 	case t.firstClusterBlocked() != "":
-		return t.firstClusterBlocked(), false
+		return reason{archiveForbids, t.firstClusterBlocked()}
 	case t.Claim.Exists == No:
-		return t.groupComplete()
+		return unblockedIf(t.groupComplete())
 	case t.inPendingClaim():
 		if t.Disk.SetAside && !t.Claim.Record.restores() {
-			return "the data of the first start was moved away: joining once the other members have formed the cluster", false
+			return obstacle("the data of the first start was moved away: joining once the other members have formed the cluster")
 		}
 		if why := t.silentPeer(); why != "" {
-			return why, false
+			return obstacle(why)
 		}
-		return "listed in the bootstrap claim", true
+		return reason{unblocked, "listed in the bootstrap claim"}
 	case t.totalLoss():
-		return t.afterTotalLoss()
+		return unblockedIf(t.afterTotalLoss())
 	case t.Claim.Record.State == ClaimPending:
-		return "waiting for the instances of the bootstrap claim to form the cluster", false
+		return obstacle("waiting for the instances of the bootstrap claim to form the cluster")
 	case t.hasLostMembers() && t.Now.Sub(t.entered) > reportAfter: // an operator may have to terminate the instance that this names
 		why, _ := t.groupComplete()
-		return "the cluster of the claim has lost all its instances: " + why, false
+		return obstacle("the cluster of the claim has lost all its instances: " + why)
 	default:
-		return unreachableCluster, false
+		return reason{unreachableCluster, "the cluster of the claim is unreachable: waiting, because its members may still have their data"}
 	}
 }
-
-const unreachableCluster = "the cluster of the claim is unreachable: waiting, because its members may still have their data"
 
 // zoneLagsClaim reports whether only the claim was read. One in the hosted zone is read together with it.
 func (t *turn) zoneLagsClaim() bool {

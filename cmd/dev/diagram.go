@@ -14,9 +14,15 @@ import (
 
 // The lines around the diagram in a Markdown file.
 const (
-	diagramBegins = "<!-- diagram begins: made by `make golden`, do not edit -->\n```mermaid\n"
-	diagramEnds   = "```\n<!-- diagram ends -->\n"
+	diagramBegins = "<!-- diagram begins: made by `make golden`, do not edit -->\n"
+	diagramEnds   = "<!-- diagram ends -->\n"
 )
+
+const dutiesIntroduction = `## Duties
+
+After the state's own function, these run from top to bottom in each turn that ends in that state.
+
+`
 
 // newDiagramCommand draws the states from the transition table of the daemon.
 func newDiagramCommand() *cobra.Command {
@@ -30,11 +36,12 @@ func newDiagramCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			page := "```mermaid\n" + drawn + "```\n\n" + dutiesIntroduction + states.DutyTable()
 			switch {
 			case write != "":
-				return replaceDiagram(write, drawn, true)
+				return replaceDiagram(write, page, true)
 			case check != "":
-				return replaceDiagram(check, drawn, false)
+				return replaceDiagram(check, page, false)
 			}
 			_, err = fmt.Fprint(cmd.OutOrStdout(), drawn)
 			return err

@@ -151,7 +151,7 @@ func (t *turn) handOver() (verdict, bool) {
 		return t.moveLeadership(v, next), true
 	default:
 		v.why = "instance is being terminated: removing its member"
-		v.commands = append(v.commands, RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: instanceTerminating})
+		v.commands = append(v.commands, RemoveMember{ID: me.ID, Name: me.Name, Address: me.Address, Why: "instance is being terminated", IsLeaving: true})
 		return v, true
 	}
 	return v, t.Ending.Shutdown != Yes

@@ -128,9 +128,10 @@ func (t *turn) claimToFollow() (*ClaimRecord, string, []Command) {
 	if t.inPendingClaim() {
 		return &c.Record, "", nil
 	}
-	why, due := t.bootstrapDue()
+	due := t.bootstrapDue()
+	why := due.text
 	switch {
-	case !due:
+	case due.cause != unblocked:
 		return nil, why, nil
 	case c.Exists == Yes:
 		return nil, why, []Command{UpdateClaim{Old: c.Record, New: t.claimAfterLoss()}}

@@ -59,13 +59,14 @@ func (t *turn) discover() verdict {
 	if c := t.takeCensus(nil); c.standing == stopped || c.isBlocked() && t.Claim.Exists == Yes {
 		t.censusBlockedAt = t.Now
 	}
-	why, due := t.bootstrapDue()
+	due := t.bootstrapDue()
+	why := due.text
 	v := wait(why)
 	if t.Claim.Exists == Yes {
 		v.needs.Holders = min(pace, slow)
 	}
 	switch {
-	case due:
+	case due.cause == unblocked:
 		return move(BootstrapDue, why)
 	case t.totalLoss():
 		v.advise(AllLost, why, t.remedyOfTotalLoss())
@@ -78,7 +79,7 @@ func (t *turn) discover() verdict {
 		v.advise(JoinBlocked, text, Remedy{RestoreLatest, t.Self.ID})
 	case t.joinsExisting() && t.Now.Sub(t.entered) > reportAfter:
 		v.report(JoinBlocked, why)
-	case (why == unreachableCluster || len(t.hungVoters()) > 0) && t.Now.Sub(t.entered) > reportAfter:
+	case (due.cause == unreachableCluster || len(t.hungVoters()) > 0) && t.Now.Sub(t.entered) > reportAfter:
 		next := t.outlook()
 		remedy := cmp.Or(next.remedy, t.remedyOfMissingCluster())
 		if next.willAct {
@@ -87,9 +88,9 @@ func (t *turn) discover() verdict {
 		v.advise(BootstrapBlocked, "the cluster of the claim is unreachable; "+next.text, remedy)
 	case (t.Claim.Exists == Yes || t.lacksClaim()) && t.Now.Sub(t.entered) > reportAfter: // a cluster should exist
 		v.advise(BootstrapBlocked, why, t.remedyOfMissingCluster())
-	case why == t.firstClusterBlocked() && t.hasUnclaimedArchive():
+	case due.cause == archiveForbids && t.hasUnclaimedArchive():
 		v.advise(BootstrapBlocked, why, Remedy{RestoreLatest, t.Self.ID})
-	case why == t.firstClusterBlocked() && t.isArchiveSettled():
+	case due.cause == archiveForbids && t.isArchiveSettled():
 		v.report(BootstrapBlocked, why)
 	case t.hungPeer() != "": // without a leader, no daemon replaces it
 		advice := t.hungPeer() + " neither accepts nor refuses connections: open the peer port between the instances, or reboot it if it hangs"
