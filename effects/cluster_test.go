@@ -152,6 +152,7 @@ func TestAskCluster_ProbesLocalServerAtIntervals(t *testing.T) {
 		r.clusterNow(false)
 		return r.etcd.reads - n
 	}
+	r.service.busy = true // its probes would be counted too
 	r.process.state.PID = 7
 	reads(listMaxAge)
 	for _, c := range []struct {

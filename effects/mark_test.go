@@ -59,11 +59,16 @@ func TestAskMark_StaysUnreadWithoutArchive(t *testing.T) {
 
 // markedArchive has only marks.
 type markedArchive struct {
-	Archive
 	newest func(now time.Time) (uint64, time.Time, error)
 }
 
-func (markedArchive) Earlier() states.Earlier { return states.Earlier{Known: true} }
+func (markedArchive) Earlier() states.Earlier                 { return states.Earlier{Known: true} }
+func (markedArchive) Access(bool) states.ArchiveAccess        { return states.ArchiveAccess{} }
+func (markedArchive) Match() states.ArchiveMatch              { return states.ArchiveMatch{} }
+func (markedArchive) Verification(uint64) states.Verification { return states.Verification{} }
+func (markedArchive) StartVerification(uint64, string)        {}
+
+func (markedArchive) StartMatch(uint64, func(context.Context, int64) ([]states.MemberData, error)) {}
 
 func (a markedArchive) NewestMark(_ context.Context, now time.Time) (uint64, time.Time, error) {
 	return a.newest(now)

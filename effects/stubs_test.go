@@ -272,14 +272,23 @@ type stubDaemons func() PeerDaemon
 
 func (s stubDaemons) Ask(context.Context, string) PeerDaemon { return s() }
 
-// idleArchiver and idleReviewer do nothing. A command that starts them panics.
+// idleArchiver and idleReviewer do nothing.
 type (
-	idleArchiver struct{ Archiver }
-	idleReviewer struct{ Reviewer }
+	idleArchiver struct{}
+	idleReviewer struct{}
 )
 
-func (idleArchiver) Inspect() states.Archive         { return states.Archive{} }
-func (idleArchiver) DiscardEarly()                   {}
-func (idleReviewer) Inspect(bool, bool) states.Aside { return states.Aside{} }
+func (idleArchiver) Inspect() states.Archive      { return states.Archive{} }
+func (idleArchiver) Start([]string)               {}
+func (idleArchiver) Stop()                        {}
+func (idleArchiver) Finish()                      {}
+func (idleArchiver) FinishEvents()                {}
+func (idleArchiver) Restore(states.RestoreData)   {}
+func (idleArchiver) BuildEarly(states.BuildEarly) {}
+func (idleArchiver) DiscardEarly()                {}
+
+func (idleReviewer) Inspect(bool, bool) states.Aside    { return states.Aside{} }
+func (idleReviewer) Start(string, uint64, string)       {}
+func (idleReviewer) NoteEarlier(states.NoteEarlierData) {}
 
 func readCloser(text string) io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }

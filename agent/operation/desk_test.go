@@ -234,6 +234,10 @@ func (s deskData) Revision() int64                                              
 func (deskData) History() (states.History, error)                                       { return states.History{}, nil }
 func (deskData) InheritAccess(context.Context, archive.Store, states.RestoreData) error { return nil }
 
+func (deskData) Missing() []string                                     { return nil }
+func (deskData) Diverges(context.Context, *archive.Plan) (bool, error) { return false, nil }
+func (deskData) IsForked(context.Context, *archive.Plan) (bool, error) { return false, nil }
+
 func (deskData) Origin() (string, int64)                       { return "", 0 }
 func (deskData) Continue(context.Context, *archive.Plan) error { return nil }
 func (deskData) Needs() states.MinorVersion                    { return minor37 }
@@ -250,6 +254,8 @@ type downStore struct{ archive.Store }
 
 func (downStore) Folders(context.Context) ([]string, error) { return nil, errDown }
 
+func (downStore) IsSequential() bool { return true }
+
 // snapshotStore is an archive that has the name of one full snapshot for each of some clusters.
 type snapshotStore struct {
 	archive.Store
@@ -262,6 +268,13 @@ func (s *snapshotStore) Folders(context.Context) (list []string, err error) {
 		list = append(list, archive.ClusterID(cluster))
 	}
 	return append(list, s.bare...), nil
+}
+
+func (*snapshotStore) IsSequential() bool { return true }
+
+func (s *snapshotStore) Page(ctx context.Context, prefix, after, before string) ([]archive.Object, bool, error) {
+	list, err := s.List(ctx, prefix, after, before)
+	return list, false, err
 }
 
 func (s *snapshotStore) List(_ context.Context, prefix, _, _ string) (list []archive.Object, err error) {

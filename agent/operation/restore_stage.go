@@ -41,7 +41,7 @@ func (r *restoration) stage(ctx context.Context, p *Plan) error {
 	}
 	defer s.data.Close()
 	p.Revision = s.data.Revision()
-	p.Missing = append(p.Missing, archiver.MissingOf(s.data)...)
+	p.Missing = append(p.Missing, s.data.Missing()...)
 	if s.plan != nil {
 		p.Missing = append(p.Missing, s.plan.Missing()...)
 	}

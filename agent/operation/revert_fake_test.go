@@ -234,6 +234,13 @@ func (revertStore) Folders(context.Context) ([]string, error) {
 	return []string{archive.ClusterID(0xc1)}, nil
 }
 
+func (revertStore) IsSequential() bool { return true }
+
+func (s revertStore) Page(ctx context.Context, prefix, after, before string) ([]archive.Object, bool, error) {
+	list, err := s.List(ctx, prefix, after, before)
+	return list, false, err
+}
+
 func (revertStore) List(_ context.Context, prefix, after, before string) ([]archive.Object, error) {
 	name := fmt.Sprintf("hourly/%s/%020d-20261217T103200Z.db.zst", archive.ClusterID(0xc1), 1)
 	if !strings.HasPrefix(name, prefix) || name <= after || before != "" && name >= before {

@@ -124,7 +124,7 @@ func TestVerify_NoticesOtherAuthenticationSwitch(t *testing.T) {
 				b.Errorf("enabled only in the cluster: %v, and verify returns: %v", on, err)
 			}
 			c := Config{Store: b.store, Temp: func() (File, error) { return TempFile("") }}
-			if _, err := VerifyAndRepair(b.Context(), c, agreeing{b.etcd}, CompareIn(b.TempDir()), nil); errors.Join(err, verify()) != nil {
+			if _, err := VerifyAndRepair(b.Context(), c, b.etcd, CompareIn(b.TempDir()), nil); errors.Join(err, verify()) != nil {
 				b.Errorf("repair: %v; then verify: %v", err, verify())
 			}
 			b.expectProtected(on)

@@ -43,6 +43,8 @@ type Past interface {
 	// Range calls each for the keys that existed at a revision, until it returns false. It returns
 	// [ErrCompacted] if that revision is gone.
 	Range(ctx context.Context, revision int64, each func(*mvccpb.KeyValue) bool) error
+	// KeyAt is [Etcd.KeyAt].
+	KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error)
 }
 
 // Missing is a key whose state in some [Contents] the cluster does not have.

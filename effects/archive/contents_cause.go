@@ -27,15 +27,14 @@ const (
 // that the other never had, and old values of keys that the other has changed.
 type judge struct {
 	*Contents
-	cluster keyReader // nil if it cannot read single keys
-	at      int64     // the revision of the cluster that is compared
-	shared  int64     // before this revision both have the same history; 0 if that is unknown
-	corrupt bool      // etcd has found that members differ although they have the same log
+	cluster Past
+	at      int64 // the revision of the cluster that is compared
+	shared  int64 // before this revision both have the same history; 0 if that is unknown
+	corrupt bool  // etcd has found that members differ although they have the same log
 }
 
 func newJudge(ctx context.Context, c *Contents, cluster Past, at int64) (j *judge, err error) {
-	j = &judge{Contents: c, at: at, corrupt: c.HasAlarm(etcdserverpb.AlarmType_CORRUPT)}
-	j.cluster, _ = cluster.(keyReader)
+	j = &judge{Contents: c, cluster: cluster, at: at, corrupt: c.HasAlarm(etcdserverpb.AlarmType_CORRUPT)}
 	if !j.corrupt {
 		return j, j.shareNewest(ctx)
 	}
@@ -72,7 +71,7 @@ func (j *judge) shareNewest(ctx context.Context) error {
 
 // had reports whether the cluster had a record at a revision.
 func (j *judge) had(ctx context.Context, kv *mvccpb.KeyValue, revision int64) (bool, error) {
-	if j.cluster == nil || len(kv.GetKey()) == 0 || revision < 1 || revision > j.at {
+	if len(kv.GetKey()) == 0 || revision < 1 || revision > j.at {
 		return false, nil
 	}
 	got, err := j.cluster.KeyAt(ctx, string(kv.GetKey()), revision)

@@ -314,6 +314,11 @@ func (s *counted) List(ctx context.Context, prefix, after, before string) ([]Obj
 	return list, s.err
 }
 
+func (s *counted) Page(ctx context.Context, prefix, after, before string) ([]Object, bool, error) {
+	list, err := s.List(ctx, prefix, after, before)
+	return list, false, err
+}
+
 func TestNewestMark_FindsItInWeekOfMarks(t *testing.T) {
 	last := Current{0xc1, time.Date(2026, 12, 17, 10, 32, 0, 0, time.UTC)}
 	store := &memory{objects: map[string][]byte{}}

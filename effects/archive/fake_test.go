@@ -89,6 +89,13 @@ func (m *memory) List(_ context.Context, prefix, after, before string) (list []O
 	return list, nil
 }
 
+func (m *memory) Page(ctx context.Context, prefix, after, before string) ([]Object, bool, error) {
+	list, err := m.List(ctx, prefix, after, before)
+	return list, false, err
+}
+
+func (*memory) IsSequential() bool { return false }
+
 func (m *memory) Folders(context.Context) (list []string, _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -185,6 +192,8 @@ func (e *fakeEtcd) LeaseTTLs(_ context.Context, ids []int64) (map[int64]int64, e
 	return ttls, nil
 }
 
+func (*fakeEtcd) Agree(context.Context, int64) error { return nil }
+
 func (e *fakeEtcd) Watch(_ context.Context, revision int64) (Watch, error) {
 	return &fakeWatch{e, revision}, nil
 }
@@ -195,7 +204,7 @@ func (e *fakeEtcd) HashKV(ctx context.Context, revision, compact int64) (Hash, e
 		return Hash{}, err
 	}
 	defer d.File.Close()
-	return HashFile(d.File.(*os.File).Name(), revision, compact)
+	return HashFile(d.File.(namedFile).Name(), revision, compact)
 }
 
 func (e *fakeEtcd) Newest(_ context.Context, keys []string) (list []*mvccpb.KeyValue, err error) {
@@ -214,6 +223,29 @@ func (e *fakeEtcd) Newest(_ context.Context, keys []string) (list []*mvccpb.KeyV
 	}
 	return list, nil
 }
+
+func (e *fakeEtcd) KeyAt(_ context.Context, key string, revision int64) (kv *mvccpb.KeyValue, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if revision < e.compacted {
+		return nil, ErrCompacted
+	}
+	for _, event := range slices.Concat(e.history...) {
+		if string(event.Kv.Key) != key || event.Kv.ModRevision > revision {
+			continue
+		}
+		kv = event.Kv
+		if event.Type == mvccpb.Event_DELETE {
+			kv = nil
+		}
+	}
+	return kv, nil
+}
+
+// namedFile is a [File] that a test can open again.
+type namedFile struct{ *os.File }
+
+func (namedFile) Release(int64) {}
 
 type fakeWatch struct {
 	*fakeEtcd
@@ -328,7 +360,7 @@ func (e *fakeEtcd) Snapshot(context.Context) (Database, error) {
 		return d, err
 	}
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	d.File, d.Size, d.Etcd = file, int64(len(data)+len(sum)), "3.7.4"
+	d.File, d.Size, d.Etcd = namedFile{file}, int64(len(data)+len(sum)), "3.7.4"
 	return d, err
 }
 

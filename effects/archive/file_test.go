@@ -85,7 +85,7 @@ func TestDropHistory_KeepsOnlyLiveKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.File.Close()
-	path := d.File.(*os.File).Name()
+	path := d.File.(namedFile).Name()
 	want := values(t, path)
 	delete(want, "deleted")
 	if err := DropHistory(path, 1<<30); err != nil {

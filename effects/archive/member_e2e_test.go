@@ -27,14 +27,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// memberData is what package etcdutl returns for the data of a member.
-type memberData interface {
-	archiver.Database
-	Missing() []string
-	Diverges(context.Context, *archive.Plan) (bool, error)
-	IsForked(context.Context, *archive.Plan) (bool, error)
-}
-
 func databaseOf(etcd string) string { return filepath.Join(etcd, "member", "snap", "db") }
 
 // databaseAt returns a copy of a running server's database, once that has a revision.
@@ -134,7 +126,7 @@ func testMemberWithLog(t *testing.T, version string) {
 	broken.Program += "-that-is-missing"
 	var data archiver.Database
 	until(t, "the server is at rest", func() (err error) { data, err = broken.Staging("usual").Kept(0); return err })
-	if missing := data.(memberData).Missing(); data.Revision() != applied || missing != nil {
+	if missing := data.Missing(); data.Revision() != applied || missing != nil {
 		t.Fatalf("reads in the log are no reason to start a server: revision %d, missing: %q", data.Revision(), missing)
 	}
 	needs := data.Needs()
@@ -160,7 +152,7 @@ func testMemberWithLog(t *testing.T, version string) {
 	isWhole := func(data archiver.Database, err error) archiver.Database {
 		t.Helper()
 		check(t, err)
-		if missing := data.(memberData).Missing(); data.Revision() != whole || missing != nil || data.Needs() != needs {
+		if missing := data.Missing(); data.Revision() != whole || missing != nil || data.Needs() != needs {
 			t.Fatalf("revision %d for etcd %s, want %d for %s; missing: %q", data.Revision(), data.Needs(), whole, needs, missing)
 		}
 		return data
@@ -179,7 +171,7 @@ func testMemberWithLog(t *testing.T, version string) {
 
 	data, err = broken.StagingAside(start.Token, cluster)
 	check(t, err)
-	if missing := fmt.Sprint(data.(memberData).Missing()); data.Revision() != applied || !strings.Contains(missing, "cannot be applied") {
+	if missing := fmt.Sprint(data.Missing()); data.Revision() != applied || !strings.Contains(missing, "cannot be applied") {
 		t.Errorf("if the log cannot be applied: revision %d, missing: %s", data.Revision(), missing)
 	}
 	data.Close()
@@ -247,10 +239,10 @@ func TestMember_DivergesFromArchive(t *testing.T) {
 		data, err := d.Staging(start.Token).Kept(cluster)
 		check(t, err)
 		for plan, want := range map[*archive.Plan]bool{before: false, events: differs, snapshot: differs} {
-			if got, err := data.(memberData).Diverges(ctx, plan); err != nil || got != want {
+			if got, err := data.Diverges(ctx, plan); err != nil || got != want {
 				t.Errorf("revisions %d to %d: %t, want %t: %v", plan.Base.Revision, plan.Revision, got, want, err)
 			}
-			if got, err := data.(memberData).IsForked(ctx, plan); err != nil || got != want {
+			if got, err := data.IsForked(ctx, plan); err != nil || got != want {
 				t.Errorf("the end of revisions %d to %d: %t, want %t: %v", plan.Base.Revision, plan.Revision, got, want, err)
 			}
 			if got := archiver.DropWarning(ctx, plan, "i-1", data); (got != "") != want || strings.Contains(got, "cannot be compared") {
@@ -267,7 +259,7 @@ func TestMember_DivergesFromArchive(t *testing.T) {
 	data, err := d.Staging(start.Token).Kept(cluster)
 	check(t, err)
 	check(t, data.Place(ctx, 1000, start))
-	staged := d.Staged(start.Token).(memberData)
+	staged := d.Staged(start.Token)
 	if missing := fmt.Sprint(staged.Missing()); staged.Revision() != 3 || !strings.Contains(missing, "wrong checksum") {
 		t.Errorf("with a damaged log: revision %d, missing: %s", staged.Revision(), missing)
 	}

@@ -2,15 +2,8 @@ package archive
 
 import (
 	"cmp"
-	"context"
 	"sync"
 )
-
-// Sequential is a bucket that gets one request at a time, on the caller's goroutine.
-type Sequential struct{ *Bucket }
-
-// Folders implements [Store].
-func (s Sequential) Folders(ctx context.Context) ([]string, error) { return s.folders(ctx, s) }
 
 // mostListings is how many folders are read at once. Each restore adds one to an archive.
 const mostListings = 16
@@ -19,11 +12,10 @@ const mostListings = 16
 // a command mostly waits for responses.
 func requestEach[T, R any](store Store, items []T, request func(T) (R, error)) ([]R, error) {
 	results, failures := make([]R, len(items)), make([]error, len(items))
-	_, isSequential := store.(Sequential)
 	for first := 0; first < len(items); first += mostListings {
 		var group sync.WaitGroup
 		for i := first; i < min(first+mostListings, len(items)); i++ {
-			if !isSequential {
+			if !store.IsSequential() {
 				group.Go(func() { results[i], failures[i] = request(items[i]) })
 			} else if results[i], failures[i] = request(items[i]); failures[i] != nil {
 				break

@@ -3,7 +3,6 @@ package archive
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -221,7 +220,7 @@ func (b *bench) stopped() *Stopped {
 		b.Fatal(err)
 	}
 	defer d.File.Close()
-	db, err := bolt.Open(d.File.(*os.File).Name(), 0o400, &bolt.Options{ReadOnly: true})
+	db, err := bolt.Open(d.File.(namedFile).Name(), 0o400, &bolt.Options{ReadOnly: true})
 	if err != nil {
 		b.Fatal(err)
 	}

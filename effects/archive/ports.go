@@ -37,6 +37,10 @@ type Etcd interface {
 	HashKV(ctx context.Context, revision, compact int64) (Hash, error)
 	// Newest returns those of the keys that exist.
 	Newest(ctx context.Context, keys []string) ([]*mvccpb.KeyValue, error)
+	// KeyAt returns a key as it was at a revision, or nil, or [ErrCompacted].
+	KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error)
+	// Agree returns [ErrMembersDiffer] if the members that respond have different hashes at a revision.
+	Agree(ctx context.Context, revision int64) error
 }
 
 // State is what a cluster is at.
@@ -77,8 +81,12 @@ type Store interface {
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List returns the objects whose name begins with a prefix, is greater than after, and less than before if that is not empty. They are in order.
 	List(ctx context.Context, prefix, after, before string) ([]Object, error)
+	// Page returns the start of List, at the cost of one request, and whether there is more.
+	Page(ctx context.Context, prefix, after, before string) (page []Object, more bool, err error)
 	// Folders returns the names between the first and the second slash, in order.
 	Folders(ctx context.Context) ([]string, error)
+	// IsSequential reports whether requests must be made one at a time, on the caller's goroutine.
+	IsSequential() bool
 }
 
 // Content is what an object is created from.
@@ -98,6 +106,8 @@ type File interface {
 	io.Writer
 	io.ReaderAt
 	io.Closer
+	// Release may free the space of the first bytes, which are not read again.
+	Release(size int64)
 }
 
 // Spool is a temporary file. It may be on the disk of etcd, so it leaves space free.
@@ -127,16 +137,11 @@ func (s *Spool) ReadAt(p []byte, at int64) (int, error) { return s.file.ReadAt(p
 
 // MoveTo writes the file, and frees its disk space meanwhile where the filesystem can.
 func (s *Spool) MoveTo(to io.Writer) error {
-	for at := int64(0); ; {
-		n, err := io.Copy(to, io.NewSectionReader(s, at, spoolCheck))
-		if err != nil || n == 0 {
-			return err
-		}
-		at += n
-		if freeing, ok := any(s).(interface{ release(size int64) }); ok {
-			freeing.release(at)
-		}
+	info, err := s.file.Stat() // it may have been written through its path
+	if err != nil {
+		return err
 	}
+	return moveFile(to, s, info.Size())
 }
 
 // Close deletes the file.

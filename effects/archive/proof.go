@@ -156,9 +156,8 @@ func digest(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
 	list := slices.DeleteFunc(slices.Clone(t.revisions), func(one trace) bool { return one.revision > until })
 	cheap := cheapToWatch(list, until)
-	past, readsKeys := etcd.(keyReader)
-	if readsKeys && len(cheap) < len(list) {
-		if same, err = t.sameVersions(ctx, past, until); err != nil {
+	if len(cheap) < len(list) {
+		if same, err = t.sameVersions(ctx, etcd, until); err != nil {
 			return same, err
 		}
 		list = cheap
@@ -169,10 +168,8 @@ func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same in
 			list = list[(len(list)+1)/2:]
 		case !errors.Is(err, ErrTooLarge):
 			return same + watched, err
-		case readsKeys: // a later watch would make etcd load as much again
-			return t.sameVersions(ctx, past, until)
-		default:
-			return 0, nil
+		default: // a later watch would make etcd load as much again
+			return t.sameVersions(ctx, etcd, until)
 		}
 	}
 	return same, nil

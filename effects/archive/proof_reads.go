@@ -17,12 +17,6 @@ const (
 	watchedMemory    = 16 << 20
 )
 
-// keyReader is an [Etcd] that reads old versions of keys.
-type keyReader interface {
-	// KeyAt returns a key as it was at a revision, or nil, or [ErrCompacted].
-	KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error)
-}
-
 // cheapToWatch returns the suffix of list that is within these limits. now is the current revision.
 func cheapToWatch(list []trace, now int64) []trace {
 	memory := int64(0)
@@ -36,7 +30,7 @@ func cheapToWatch(list []trace, now int64) []trace {
 
 // sameVersions returns how many of the last changes of keys the cluster has too. It leaves out what
 // the cluster has compacted.
-func (t *trail) sameVersions(ctx context.Context, etcd keyReader, until int64) (same int, err error) {
+func (t *trail) sameVersions(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
 	var differs error
 	names, last := t.lastChanges(until)
 	for _, name := range names {
@@ -53,7 +47,7 @@ func (t *trail) sameVersions(ctx context.Context, etcd keyReader, until int64) (
 }
 
 // hasChange reports whether a cluster is known to have a change, which is a [digest].
-func hasChange(ctx context.Context, etcd keyReader, want *mvccpb.KeyValue) (bool, error) {
+func hasChange(ctx context.Context, etcd Etcd, want *mvccpb.KeyValue) (bool, error) {
 	name, revision := string(want.GetKey()), want.GetModRevision()
 	got, err := etcd.KeyAt(ctx, name, revision)
 	switch {

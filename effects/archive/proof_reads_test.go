@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
@@ -76,4 +78,36 @@ func TestRead_PartsChangeNoResult(t *testing.T) {
 			b.Errorf("the hashes are %v", hashes)
 		}
 	})
+}
+
+func TestStopped_KeyAtReturnsWhatTheServerHad(t *testing.T) {
+	etcd := &fakeEtcd{t: t, changed: make(chan struct{})}
+	etcd.put("1", "a", "b")
+	etcd.put("2", "a")
+	etcd.commit(&mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("b")}})
+	etcd.put("3", "c")
+	snapshot, err := etcd.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snapshot.File.Close()
+	db, err := bolt.Open(snapshot.File.(namedFile).Name(), 0o400, &bolt.Options{ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopped := &Stopped{db: db}
+	defer stopped.Close()
+	for revision, want := range map[int64]string{1: ",,", 2: "1,1,", 3: "2,1,", 4: "2,,", 5: "2,,3"} {
+		var values []string
+		for _, key := range []string{"a", "b", "c"} {
+			kv, err := stopped.KeyAt(t.Context(), key, revision)
+			if err != nil {
+				t.Fatal(err)
+			}
+			values = append(values, string(kv.GetValue()))
+		}
+		if got := strings.Join(values, ","); got != want {
+			t.Errorf("values at revision %d = %q, want %q", revision, got, want)
+		}
+	}
 }

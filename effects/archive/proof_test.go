@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -527,11 +526,6 @@ func TestWriter_ExclusiveEndsInTheLastFolder(t *testing.T) {
 	}
 }
 
-// agreeing is a cluster whose members all have the same data.
-type agreeing struct{ *fakeEtcd }
-
-func (agreeing) Agree(context.Context, int64) error { return nil }
-
 // A follower of a forced member may verify the archive before the leader has begun its own folder.
 func TestVerifyAndRepair_WaitsForTheFolderOfAnotherHistory(t *testing.T) {
 	inBubble(t, func(a *bench) {
@@ -549,14 +543,14 @@ func TestVerifyAndRepair_WaitsForTheFolderOfAnotherHistory(t *testing.T) {
 		stop()
 		b.etcd.put("b", "later")
 		c := Config{Store: b.store, Temp: func() (File, error) { return TempFile("") }}
-		if result, err := VerifyAndRepair(b.Context(), c, agreeing{b.etcd}, CompareIn(b.TempDir()), nil); err == nil || !strings.Contains(err.Error(), "no writer") {
+		if result, err := VerifyAndRepair(b.Context(), c, b.etcd, CompareIn(b.TempDir()), nil); err == nil || !strings.Contains(err.Error(), "no writer") {
 			b.Errorf("without a writer: result %+v, error %v", result, err)
 		}
 		go func() {
 			time.Sleep(10 * time.Second)
 			b.archived()
 		}()
-		result, err := VerifyAndRepair(b.Context(), c, agreeing{b.etcd}, CompareIn(b.TempDir()), nil)
+		result, err := VerifyAndRepair(b.Context(), c, b.etcd, CompareIn(b.TempDir()), nil)
 		if err != nil || result.Damage != "" {
 			b.Errorf("result %+v, error %v", result, err)
 		}

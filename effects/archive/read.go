@@ -72,7 +72,7 @@ func requestObjects(ctx context.Context, store Store, objects []Object) iter.Seq
 		r.raw, r.err = store.Get(ctx, o.Name)
 		return r
 	}
-	if _, is := store.(Sequential); is {
+	if store.IsSequential() {
 		return func(yield func(*request) bool) {
 			for i := 0; i < len(objects) && ctx.Err() == nil && yield(get(objects[i])); i++ {
 			}

@@ -59,7 +59,7 @@ func firstReadable(ctx context.Context, store Store, folder string, last *Events
 		if _, err := header(ctx, store, name, h); !isUnreadable(err) {
 			return h, err
 		}
-		objects, _, err := listPage(ctx, store, eventsDir+folder+"/", name, "")
+		objects, _, err := store.Page(ctx, eventsDir+folder+"/", name, "")
 		if err != nil {
 			return nil, err
 		}

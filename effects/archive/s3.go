@@ -40,6 +40,8 @@ type Bucket struct {
 	// Stall is how long an upload may send nothing. It replaces the deadline that suits an instance,
 	// which expects 1 MiB a second. Zero keeps that deadline.
 	Stall time.Duration
+	// Sequential is for a caller that has only one goroutine.
+	Sequential bool
 }
 
 const (
@@ -248,17 +250,13 @@ func (b *Bucket) List(ctx context.Context, prefix, after, before string) ([]Obje
 	return list, err
 }
 
-// listPage is [Store.List] for the first page that is not empty. More reports whether it has left any out.
-func listPage(ctx context.Context, store Store, prefix, after, before string) (page []Object, more bool, err error) {
-	if s, ok := store.(Sequential); ok {
-		store = s.Bucket
-	}
-	if b, ok := store.(*Bucket); ok {
-		return b.list(ctx, prefix, after, before, false)
-	}
-	page, err = store.List(ctx, prefix, after, before)
-	return page, false, err
+// Page implements [Store].
+func (b *Bucket) Page(ctx context.Context, prefix, after, before string) (page []Object, more bool, err error) {
+	return b.list(ctx, prefix, after, before, false)
 }
+
+// IsSequential implements [Store].
+func (b *Bucket) IsSequential() bool { return b.Sequential }
 
 func (b *Bucket) list(ctx context.Context, prefix, after, before string, all bool) (list []Object, more bool, err error) {
 	in := &s3.ListObjectsV2Input{Bucket: &b.Name, Prefix: aws.String(b.Prefix + prefix)}
@@ -285,11 +283,9 @@ func (b *Bucket) list(ctx context.Context, prefix, after, before string, all boo
 }
 
 // Folders implements [Store].
-func (b *Bucket) Folders(ctx context.Context) ([]string, error) { return b.folders(ctx, b) }
-
-func (b *Bucket) folders(ctx context.Context, store Store) ([]string, error) {
+func (b *Bucket) Folders(ctx context.Context) ([]string, error) {
 	dirs := []string{keptDir, eventsDir} // the others have no folder of their own
-	lists, err := requestEach(store, dirs, func(dir string) (list []string, err error) {
+	lists, err := requestEach(b, dirs, func(dir string) (list []string, err error) {
 		in := &s3.ListObjectsV2Input{Bucket: &b.Name, Prefix: aws.String(b.Prefix + dir), Delimiter: aws.String("/")}
 		err = b.pages(ctx, in, func(page *s3.ListObjectsV2Output) bool {
 			for _, p := range page.CommonPrefixes {

@@ -16,7 +16,7 @@ func eventsPage(ctx context.Context, store Store, folder string, after, before i
 	if after > 0 {
 		start = eventsName(folder, after)
 	}
-	return listPage(ctx, store, eventsDir+folder+"/", start, eventsName(folder, before))
+	return store.Page(ctx, eventsDir+folder+"/", start, eventsName(folder, before))
 }
 
 // extent returns the last revision with which an object of a page begins, and its distance from the first.

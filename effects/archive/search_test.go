@@ -238,3 +238,5 @@ func TestNewPlan_FindsRevisionWithoutBisecting(t *testing.T) {
 		t.Errorf("%d listings and %d downloads, %v, want 9 requests", lists, gets, err)
 	}
 }
+
+func (*bufferFile) Release(int64) {}

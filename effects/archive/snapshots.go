@@ -288,9 +288,7 @@ func moveFile(to io.Writer, from File, size int64) error {
 		if err != nil {
 			return err
 		}
-		if spool, ok := from.(interface{ release(size int64) }); ok {
-			spool.release(at + n)
-		}
+		from.Release(at + n)
 	}
 	return nil
 }

@@ -2,8 +2,8 @@ package archive
 
 import "golang.org/x/sys/unix"
 
-// release frees the disk space of the first bytes. XFS and ext4 can do that; elsewhere the space is
+// Release frees the disk space of the first bytes. XFS and ext4 can do that; elsewhere the space is
 // free when the file is closed.
-func (s *Spool) release(size int64) {
+func (s *Spool) Release(size int64) {
 	_ = unix.Fallocate(int(s.file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, size)
 }

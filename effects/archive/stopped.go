@@ -104,6 +104,30 @@ func (s *Stopped) HashKV(_ context.Context, revision, compact int64) (h Hash, er
 	return h, err
 }
 
+// KeyAt implements [Etcd]. The file has no index of keys, so it searches backwards from the revision.
+func (s *Stopped) KeyAt(_ context.Context, key string, revision int64) (kv *mvccpb.KeyValue, err error) {
+	err = s.db.View(func(tx *bolt.Tx) error {
+		if finished, scheduled := compactions(tx); revision < max(finished, scheduled) {
+			return ErrCompacted
+		}
+		records := tx.Bucket(keyBucket).Cursor()
+		records.Seek(recordKey(revision+1, 0, false))
+		k, v := records.Prev()
+		for k != nil && string(keyOf(v)) != key {
+			k, v = records.Prev()
+		}
+		if k == nil || isDeletion(k) {
+			return nil
+		}
+		kv = &mvccpb.KeyValue{}
+		return proto.Unmarshal(v, kv)
+	})
+	return kv, err
+}
+
+// Agree implements [Etcd]. The data of one member has no other to differ from.
+func (*Stopped) Agree(context.Context, int64) error { return nil }
+
 // Newest implements [Etcd].
 func (s *Stopped) Newest(_ context.Context, keys []string) (list []*mvccpb.KeyValue, err error) {
 	newest := map[string][]byte{}

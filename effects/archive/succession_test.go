@@ -96,6 +96,11 @@ func (r *replicating) List(ctx context.Context, prefix, after, before string) ([
 	return r.memory.List(ctx, prefix, after, before)
 }
 
+func (r *replicating) Page(ctx context.Context, prefix, after, before string) ([]Object, bool, error) {
+	list, err := r.List(ctx, prefix, after, before)
+	return list, false, err
+}
+
 func TestMissing_NamesLaterClusterWheneverItsSnapshotArrives(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		later := ClusterID(0xa)

@@ -41,10 +41,10 @@ func checkSwitch(ctx context.Context, store Store, s Snapshot, live Etcd, dir st
 
 // repairSwitch writes a full snapshot if the newest one has the other switch. That is not reported
 // as damage, because the writer may be about to do the same.
-func (w *Writer) repairSwitch(ctx context.Context, members Members, e *end, s Snapshot, state State) error {
+func (w *Writer) repairSwitch(ctx context.Context, e *end, s Snapshot, state State) error {
 	differs, err := hasOtherSwitch(ctx, w.Store, s, state)
 	if differs {
-		_, err = w.repair(ctx, members, e, state.Revision, "authentication was enabled or disabled")
+		_, err = w.repair(ctx, e, state.Revision, "authentication was enabled or disabled")
 	}
 	return err
 }

@@ -46,13 +46,9 @@ func Testify(ctx context.Context, store Store, cluster uint64, compare Comparer,
 // confirmHistory returns an error unless the other members have the data of the one that contradicts
 // the archive. If it alone is damaged, a new folder would begin with the damage.
 func (w *Writer) confirmHistory(ctx context.Context) error {
-	members, ok := w.Etcd.(Members)
-	if !ok {
-		return nil
-	}
-	state, err := members.State(ctx)
+	state, err := w.Etcd.State(ctx)
 	if err == nil {
-		err = members.Agree(ctx, state.Revision)
+		err = w.Etcd.Agree(ctx, state.Revision)
 	}
 	if err != nil {
 		return fmt.Errorf("the archive's history differs from this member's: %w", err)

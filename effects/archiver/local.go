@@ -60,8 +60,8 @@ func Choose(ctx context.Context, store archive.Store, cluster uint64, instance s
 		return Choice{damage: damage}, err
 	}
 	isBetter := last.Revision > data.Revision()
-	if log, hasLog := data.(divergent); hasLog && !isBetter {
-		if isBetter, err = log.Diverges(ctx, last); err != nil {
+	if !isBetter {
+		if isBetter, err = data.Diverges(ctx, last); err != nil {
 			return Choice{}, err
 		}
 	}
@@ -71,27 +71,13 @@ func Choose(ctx context.Context, store archive.Store, cluster uint64, instance s
 	return Choice{Lacks: forkWarning(ctx, last, data), damage: damage}, nil
 }
 
-// divergent is data whose log may end with entries that the archive contradicts.
-type divergent interface {
-	Diverges(context.Context, *archive.Plan) (bool, error)
-}
-
-// forkable is the data of a member, which may have another history than the archive.
-type forkable interface {
-	IsForked(context.Context, *archive.Plan) (bool, error)
-}
-
 // DropWarning returns a sentence if the data of an instance has another history than the plan that
 // replaces it; else nothing.
 func DropWarning(ctx context.Context, better *archive.Plan, instance string, data Database) string {
-	member, isMember := data.(forkable)
-	if !isMember {
-		return ""
-	}
 	common, isForked := min(data.Revision(), better.Revision), false
 	plan, err := archive.NewPlan(ctx, better.Store, archive.Target{Folder: better.Folder, Revision: common})
 	if err == nil {
-		isForked, err = member.IsForked(ctx, plan)
+		isForked, err = data.IsForked(ctx, plan)
 	}
 	switch {
 	case err != nil:
@@ -105,25 +91,13 @@ func DropWarning(ctx context.Context, better *archive.Plan, instance string, dat
 // forkWarning returns a sentence if data has another history than the archive that it replaces; else
 // nothing. A member that was forced reuses the revisions of the cluster it has left.
 func forkWarning(ctx context.Context, last *archive.Plan, data Database) string {
-	member, isMember := data.(forkable)
-	if !isMember {
-		return ""
-	}
-	switch isForked, err := member.IsForked(ctx, last); {
+	switch isForked, err := data.IsForked(ctx, last); {
 	case err != nil:
 		return "the archive cannot be compared with this data, and may have other writes: " + err.Error()
 	case isForked:
 		return fmt.Sprintf("the archive has writes up to revision %d that this data lacks, as after --force-new-cluster: to use those instead, run etcd-appliance restore --cluster", last.Revision)
 	}
 	return ""
-}
-
-// MissingOf returns what a database is known to lack, as sentences.
-func MissingOf(data Database) []string {
-	if partial, ok := data.(interface{ Missing() []string }); ok {
-		return partial.Missing()
-	}
-	return nil
 }
 
 // LastArchived returns the last revision of a cluster that can be restored from an archive; 0 if

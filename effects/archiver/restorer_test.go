@@ -24,6 +24,13 @@ func (s snapshots) Folders(context.Context) (list []string, err error) {
 	return slices.Compact(list), nil
 }
 
+func (snapshots) IsSequential() bool { return true }
+
+func (s snapshots) Page(ctx context.Context, prefix, after, before string) ([]archive.Object, bool, error) {
+	list, err := s.List(ctx, prefix, after, before)
+	return list, false, err
+}
+
 func (s snapshots) List(_ context.Context, prefix, _, _ string) (list []archive.Object, err error) {
 	for _, name := range s.names {
 		if strings.HasPrefix(name, prefix) {
@@ -43,6 +50,10 @@ type built struct {
 
 func (d *built) Revision() int64                                                        { return 1 + d.later }
 func (d *built) InheritAccess(context.Context, archive.Store, states.RestoreData) error { return nil }
+
+func (d *built) Missing() []string                                     { return nil }
+func (d *built) Diverges(context.Context, *archive.Plan) (bool, error) { return false, nil }
+func (d *built) IsForked(context.Context, *archive.Plan) (bool, error) { return false, nil }
 
 func (d *built) Origin() (string, int64)          { return "", 0 }
 func (d *built) Needs() states.MinorVersion       { return states.MinorVersion{} }

@@ -23,6 +23,8 @@ func (r *results) List(context.Context, string, string, string) ([]archive.Objec
 	return []archive.Object{{Name: "verified/last.json"}}, r.err
 }
 
+func (*results) IsSequential() bool { return true }
+
 func (r *results) Get(context.Context, string) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(`{"time": "` + r.last.Format(time.RFC3339) + `"}`)), nil
 }

@@ -27,6 +27,7 @@ type Data struct {
 	Keys     map[string]Value
 	Leases   map[int64]int64     // the granted TTL of each, in seconds
 	Version  states.MinorVersion // of the cluster: an older server cannot read it
+	Logged   int64               `json:"-"` // how many of the revisions a member had only in its log
 }
 
 // Value is the value of a key.
@@ -97,11 +98,17 @@ func (d *disk) written() uint64 {
 	return d.index
 }
 
+func (d *disk) withLog() *Data {
+	data := d.cluster.data(d.cluster.revisionAt(d.index))
+	data.Logged = data.Revision - d.cluster.revisionAt(d.written())
+	return data
+}
+
 // Kept returns the newest data of a cluster that was set aside on the instance, with its whole log.
 func (n *Node) Kept(cluster uint64) (*Data, error) {
 	for _, d := range slices.Backward(n.allAside()) {
 		if d.state == states.DiskMember && d.damage == intact && d.cluster.id == cluster {
-			return d.cluster.data(d.cluster.revisionAt(d.index)), nil
+			return d.withLog(), nil
 		}
 	}
 	return nil, fmt.Errorf("this instance has no data of cluster %x", cluster)
@@ -116,7 +123,7 @@ func (n *Node) Copy(cluster uint64) (*Data, error) {
 	case d.state != states.DiskMember || d.damage != intact || d.cluster.id != cluster:
 		return nil, fmt.Errorf("this instance has no intact data of cluster %x", cluster)
 	default:
-		return d.cluster.data(d.cluster.revisionAt(d.index)), nil
+		return d.withLog(), nil
 	}
 }
 
@@ -152,6 +159,17 @@ func (s *Stopped) HashKV(_ context.Context, revision, compact int64) (archive.Ha
 func (s *Stopped) Newest(_ context.Context, keys []string) ([]*mvccpb.KeyValue, error) {
 	return s.disk.cluster.newest(keys, s.revision), nil
 }
+
+// KeyAt implements [archive.Etcd].
+func (s *Stopped) KeyAt(_ context.Context, key string, revision int64) (*mvccpb.KeyValue, error) {
+	if revision < s.disk.cluster.compacted {
+		return nil, archive.ErrCompacted
+	}
+	return recordOf(s.disk.cluster.history.records(min(revision, s.revision), s.disk.wrong), key), nil
+}
+
+// Agree implements [archive.Etcd].
+func (*Stopped) Agree(context.Context, int64) error { return nil }
 
 // Watch implements [archive.Etcd].
 func (s *Stopped) Watch(_ context.Context, revision int64) (archive.Watch, error) {

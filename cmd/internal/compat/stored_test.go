@@ -294,6 +294,13 @@ func (d directory) List(_ context.Context, prefix, after, before string) (list [
 	return list, err
 }
 
+func (d directory) Page(ctx context.Context, prefix, after, before string) ([]archive.Object, bool, error) {
+	list, err := d.List(ctx, prefix, after, before)
+	return list, false, err
+}
+
+func (directory) IsSequential() bool { return false }
+
 func (d directory) Folders(context.Context) ([]string, error) {
 	names, err := fs.Glob(d, "*/*")
 	for i := range names {

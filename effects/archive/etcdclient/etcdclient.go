@@ -50,10 +50,7 @@ type Client struct {
 	cluster uint64  // 0 until a member has answered
 }
 
-var (
-	_ archive.Etcd    = (*Client)(nil)
-	_ archive.Members = (*Client)(nil)
-)
+var _ archive.Etcd = (*Client)(nil)
 
 // New returns a client that connects later.
 func New(config Config) *Client { return &Client{config: config} }
@@ -193,7 +190,7 @@ func (m *member) hash(ctx context.Context, dir string, revision, compact int64) 
 	return archive.HashFile(file.Path(), revision, compact)
 }
 
-// Agree implements [archive.Members]. It leaves out members that do not respond.
+// Agree implements [archive.Etcd]. It leaves out members that do not respond.
 func (c *Client) Agree(ctx context.Context, revision int64) error {
 	return c.use(ctx, func(m *member) error {
 		first, err := m.hash(ctx, c.config.Dir, revision, revision)
@@ -248,7 +245,7 @@ func (c *Client) Newest(ctx context.Context, keys []string) (list []*mvccpb.KeyV
 	return list, err
 }
 
-// KeyAt returns a key as it was at a revision, or nil, or [archive.ErrCompacted].
+// KeyAt implements [archive.Etcd].
 func (c *Client) KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error) {
 	page, err := c.page(ctx, key, key+"\x00", revision, 1)
 	if err != nil || len(page.Kvs) == 0 {

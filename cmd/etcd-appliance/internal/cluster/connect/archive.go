@@ -125,6 +125,18 @@ func (s *lateStore) List(ctx context.Context, prefix, after, before string) ([]a
 	return store.List(ctx, prefix, after, before)
 }
 
+// Page implements [archive.Store].
+func (s *lateStore) Page(ctx context.Context, prefix, after, before string) ([]archive.Object, bool, error) {
+	store, err := s.open(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	return store.Page(ctx, prefix, after, before)
+}
+
+// IsSequential implements [archive.Store].
+func (*lateStore) IsSequential() bool { return false }
+
 // Folders implements [archive.Store].
 func (s *lateStore) Folders(ctx context.Context) ([]string, error) {
 	store, err := s.open(ctx)

@@ -29,6 +29,13 @@ type events struct {
 
 func (e events) Folders(context.Context) ([]string, error) { return []string{"c"}, nil }
 
+func (events) IsSequential() bool { return true }
+
+func (s events) Page(ctx context.Context, prefix, after, before string) ([]archive.Object, bool, error) {
+	list, err := s.List(ctx, prefix, after, before)
+	return list, false, err
+}
+
 func (e events) Get(_ context.Context, name string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(e.objects[name])), nil
 }
@@ -59,6 +66,8 @@ func (emptyCluster) State(context.Context) (archive.State, error) {
 }
 
 func (emptyCluster) Range(context.Context, int64, func(*mvccpb.KeyValue) bool) error { return nil }
+
+func (emptyCluster) KeyAt(context.Context, string, int64) (*mvccpb.KeyValue, error) { return nil, nil }
 
 func TestFolder_ShowsIntactChangesWithoutSnapshot(t *testing.T) {
 	store, keys := events{objects: map[string][]byte{}}, []string{}
