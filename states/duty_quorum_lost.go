@@ -26,7 +26,7 @@ func (t *turn) recoverCluster(v *verdict) {
 	v.why = "too many members are terminated for a quorum: " + why
 	switch replace := t.replaceCluster(t.quorumEnded.since); {
 	case !isDue:
-	case t.Archive.Staging.Possible && t.Archive.Staging.Token != replace.New.Token:
+	case t.Archive.Staging.Token != replace.New.Token:
 		t.stageRecovery(v, &replace.New)
 	default:
 		v.why += "replacing the cluster, with the data of this instance"

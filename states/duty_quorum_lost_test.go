@@ -36,6 +36,27 @@ func TestQuorumLoss_ReportedAfterOneMinute(t *testing.T) {
 	}
 }
 
+// stagedBy returns the staging after the commands of a decision have succeeded.
+func stagedBy(d *Decision) Staging {
+	for _, c := range d.Commands {
+		if restore, is := c.(RestoreData); is && restore.Stage {
+			return Staging{Token: restore.Token}
+		}
+	}
+	return Staging{}
+}
+
+// decideStaged decides, and decides again if data had to be staged first.
+func (d *goldenCase) decideStaged(t *testing.T) Decision {
+	first := d.decide(t)
+	staged := stagedBy(&first)
+	if staged.Token == "" {
+		return first
+	}
+	d.o.Archive.Staging = staged
+	return d.decide(t)
+}
+
 func TestRecover_NotFromUncomparedDataRestoredByHand(t *testing.T) {
 	for _, byHand := range []bool{false, true} {
 		c := newCase(t,
@@ -44,7 +65,7 @@ func TestRecover_NotFromUncomparedDataRestoredByHand(t *testing.T) {
 			"remaining members: i-a applied 90, i-b, i-c", "group desired 3: i-a running, i-b terminated, i-c terminated", "fresh", "holders")
 		c.o.Disk.RestoredWithPeers = byHand
 		c.decide(t)
-		if got := c.with(t, "tick 5m", "fresh", "holders").decide(t); contains[UpdateClaim](got) == byHand {
+		if got := c.with(t, "tick 5m", "fresh", "holders").decideStaged(t); contains[UpdateClaim](got) == byHand {
 			t.Errorf("restored by hand %t: %s", byHand, got.Why)
 		}
 	}
@@ -71,7 +92,7 @@ func TestRecover_FromTerminatingSurvivorOnlyWhileHookHoldsIt(t *testing.T) {
 			"local i-a leaderless", "remaining members: i-a applied 90, i-b, i-c", "ending terminating",
 			"group desired 3: i-a leaving, i-b terminated, i-c terminated", "hook "+hook, "fresh", "holders")
 		c.decide(t)
-		if got := c.with(t, "tick 5m", "fresh", "holders").decide(t); contains[UpdateClaim](got) != recovers {
+		if got := c.with(t, "tick 5m", "fresh", "holders").decideStaged(t); contains[UpdateClaim](got) != recovers {
 			t.Errorf("hook %s: %s, commands %v", hook, got.Why, got.Commands)
 		}
 	}
@@ -87,7 +108,7 @@ func TestRecover_DecisionHasItsTime(t *testing.T) {
 	if got := c.with(t, "tick 4m", "fresh", "holders").decide(t); first.IsZero() || !got.RecoversAt.Equal(first) {
 		t.Errorf("first %s, then %s: %s", first, got.RecoversAt, got.Why)
 	}
-	if got := c.with(t, "tick 1m", "fresh", "holders").decide(t); !contains[UpdateClaim](got) || !got.RecoversAt.IsZero() {
+	if got := c.with(t, "tick 1m", "fresh", "holders").decideStaged(t); !contains[UpdateClaim](got) || !got.RecoversAt.IsZero() {
 		t.Errorf("%s: %s", got.RecoversAt, got.Why)
 	}
 }

@@ -31,9 +31,8 @@ type Archive struct {
 
 // Staging is the data that this daemon prepares before it replaces a cluster that has lost its quorum.
 type Staging struct {
-	Possible bool   // else the data is built after the members have stopped
-	Token    string // of the cluster whose data is complete and checked; empty if there is none
-	Error    string // why the last attempt failed
+	Token string // of the cluster whose data is complete and checked; empty if there is none
+	Error string // why the last attempt failed
 }
 
 // behind returns for how long the archive may lack changes.

@@ -303,9 +303,9 @@ func (d *goldenCase) archive(rest string) error {
 	case "restoring":
 		a.Restoring, a.Error = text, ""
 	case "staged":
-		a.Staging, a.Error = Staging{Possible: true, Token: text}, ""
+		a.Staging, a.Error = Staging{Token: text}, ""
 	case "unstaged":
-		a.Staging, a.Error = Staging{Possible: true, Error: text}, ""
+		a.Staging, a.Error = Staging{Error: text}, ""
 	case "unrestored":
 		a.RestoreError, a.Error = text, ""
 	}

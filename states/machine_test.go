@@ -82,6 +82,10 @@ func TestRandomLosses(t *testing.T) {
 			o := r.observation(epoch.Add(time.Duration(turn) * 5 * time.Minute))
 			r.loseQuorum(&o, hostsDie)
 			d, err := m.Step(&o)
+			if staged := stagedBy(&d); err == nil && staged.Token != "" {
+				o.Archive.Staging = staged
+				d, err = m.Step(&o)
+			}
 			if err == nil {
 				err = checkDecision(&o, &d, m.memory.entered)
 			}

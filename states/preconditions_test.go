@@ -338,7 +338,7 @@ func refusedRecovery(o *Observation, s State, c UpdateClaim) string {
 	switch {
 	case s != Running && s != Upgrading && s != Leaving || o.Cluster.Known != No || 2*left > voters:
 		return "the quorum may return"
-	case o.Archive.Staging.Possible && o.Archive.Staging.Token != c.New.Token:
+	case o.Archive.Staging.Token != c.New.Token:
 		return "the data is not staged"
 	case mine < most:
 		return "another member has later changes"

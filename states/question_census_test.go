@@ -57,7 +57,7 @@ func TestRecovery_WaitsAsTheCensusSays(t *testing.T) {
 			"claim formed 7 releaseetcd-i-a-1: i-a, i-b, i-c, i-d, i-e", "peer i-b refuses", "members no-quorum",
 			"remaining members: i-a applied 90, i-b"+c.applied+", i-c, i-d, i-e")
 		waited := time.Duration(0)
-		for ; waited < never && !contains[UpdateClaim](d.with(t, c.holders).decide(t)); waited += time.Second {
+		for ; waited < never && !contains[UpdateClaim](d.with(t, c.holders).decideStaged(t)); waited += time.Second {
 			d.with(t, "tick 1s", "fresh")
 		}
 		if waited != c.want {

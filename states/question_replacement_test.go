@@ -38,7 +38,7 @@ func TestRecovery_NeedsEachCondition(t *testing.T) {
 		d := survivor(t).with(t, lost+"i-d launching", "claim formed 7 releaseetcd-i-a-1: i-a, i-b", "remaining members: i-a applied 90, i-b", "holders")
 		d.with(t, strings.FieldsFunc(c.facts, func(r rune) bool { return r == '|' })...)
 		waited := time.Duration(0)
-		for ; waited < never && !contains[UpdateClaim](d.decide(t)); waited += 5 * time.Second {
+		for ; waited < never && !contains[UpdateClaim](d.decideStaged(t)); waited += 5 * time.Second {
 			d.with(t, "tick 5s", "fresh")
 			d.o.Holders.At = d.o.Now
 		}

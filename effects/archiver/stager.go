@@ -26,5 +26,5 @@ func (r *restorer) staging() states.Staging {
 	if r.done != "" && r.ports.Staged(r.done) == nil { // it was used, or deleted
 		r.done = ""
 	}
-	return states.Staging{Possible: r.ports.Staging != nil, Token: r.done, Error: problem}
+	return states.Staging{Token: r.done, Error: problem}
 }
