@@ -20,7 +20,7 @@ type AutoAPI struct {
 	V2, V3 Etcd
 	// ClusterVersion asks a server for the version of its cluster.
 	ClusterVersion func(ctx context.Context, endpoint string) (states.MinorVersion, error)
-	Now            func() time.Time // nil: no answer is remembered
+	Now            func() time.Time
 
 	mu      sync.Mutex
 	above30 time.Time // when a server last reported a version above 3.0
@@ -87,9 +87,7 @@ func (c *AutoAPI) isAbove30() bool {
 func (c *AutoAPI) rememberAbove30() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Now != nil {
-		c.above30 = c.Now()
-	}
+	c.above30 = c.Now()
 }
 
 // Status implements [Etcd].

@@ -14,7 +14,7 @@ import (
 // autoAPI returns an AutoAPI over two stubs. versions has the cluster version that each server reports, by its URL; other servers do not answer.
 func autoAPI(versions map[string]states.MinorVersion) (c *AutoAPI, v2, v3 *stubEtcd) {
 	v2, v3 = &stubEtcd{}, &stubEtcd{}
-	return &AutoAPI{V2: v2, V3: v3, ClusterVersion: func(_ context.Context, endpoint string) (states.MinorVersion, error) {
+	return &AutoAPI{V2: v2, V3: v3, Now: time.Now, ClusterVersion: func(_ context.Context, endpoint string) (states.MinorVersion, error) {
 		version, ok := versions[endpoint]
 		if !ok {
 			return version, ErrRefused
@@ -154,7 +154,7 @@ func TestAutoAPI_FindsV2LockWhileVersionIsUnknown(t *testing.T) {
 	for last, want := range map[states.MinorVersion]int{{Major: 2, Minor: 3}: 1, v30: 1, v31: 0} {
 		var failure error
 		c := &AutoAPI{
-			V2: &stubEtcd{keys: []EtcdKey{{Key: UpgradeLockKey}}}, V3: &stubEtcd{},
+			V2: &stubEtcd{keys: []EtcdKey{{Key: UpgradeLockKey}}}, V3: &stubEtcd{}, Now: time.Now,
 			ClusterVersion: func(context.Context, string) (states.MinorVersion, error) { return last, failure },
 		}
 		c.Client(t.Context(), "a")

@@ -13,9 +13,6 @@ var ErrMembersDiffer = errors.New("the members have different data")
 // Testify returns the one of the members' hashes that the archive has at its newest revision. It
 // starts from the last snapshot but one, because the last may be from a member that was damaged already.
 func Testify(ctx context.Context, store Store, cluster uint64, compare Comparer, ask func(revision int64) ([]Hash, error)) (Hash, error) {
-	if compare == nil {
-		return Hash{}, errors.ErrUnsupported
-	}
 	v, err := planReplay(ctx, store, Target{Cluster: ClusterID(cluster)}, 0)
 	if err != nil {
 		return Hash{}, err

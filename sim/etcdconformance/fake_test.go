@@ -56,7 +56,7 @@ func (f *fake) forbid(n int, on bool) {
 func (f *fake) now() time.Time { return f.clock }
 
 func (f *fake) etcd() effects.Etcd {
-	return &effects.AutoAPI{V2: f.node(99).EtcdV2(), V3: f.node(99).Etcd(), ClusterVersion: f.node(99).ClusterVersion}
+	return &effects.AutoAPI{V2: f.node(99).EtcdV2(), V3: f.node(99).Etcd(), ClusterVersion: f.node(99).ClusterVersion, Now: f.world.Now}
 }
 
 func (f *fake) address(n int) string {

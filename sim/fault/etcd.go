@@ -323,7 +323,7 @@ func removeByHand(f *Injector, n *world.Node, e plan.Fault) {
 func (f *Injector) Remove(n, other *world.Node) error {
 	_, member := other.Etcd.MemberID()
 	f.world.NoteRemoval(member)
-	client := &effects.AutoAPI{V2: n.Etcd.EtcdV2(), V3: n.Etcd.Etcd(), ClusterVersion: n.Etcd.ClusterVersion}
+	client := &effects.AutoAPI{V2: n.Etcd.EtcdV2(), V3: n.Etcd.Etcd(), ClusterVersion: n.Etcd.ClusterVersion, Now: f.world.Etcd.Now}
 	f.byHand = true
 	defer func() { f.byHand = false }()
 	return client.RemoveMember(context.Background(), []string{"http://" + n.Address + ":2379", "https://" + n.Address + ":2379"}, member)
