@@ -24,7 +24,7 @@ func newAllowCommand() *cobra.Command {
 	var members cluster.Flags
 	var user string
 	var remove bool
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "allow [CLUSTER] [ROLE-ARN {--user NAME | --remove}]",
 		Short: "allow an IAM role to request certificates for an etcd user",
 		Long: `List the IAM roles that may request client certificates from the cluster, or

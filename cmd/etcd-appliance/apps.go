@@ -15,7 +15,7 @@ import (
 // newAppsCommand shows who uses a cluster.
 func newAppsCommand() *cobra.Command {
 	var members cluster.Flags
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "apps",
 		Short: "show each application's access, certificate and keys",
 		Long: `Show each application: the keys that it may read or write, its IAM roles, when

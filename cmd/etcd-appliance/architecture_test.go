@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -69,6 +70,8 @@ var mayNot = []struct {
 	{"effects/etcdproc", "go.etcd.io/...", "etcdproc treats a server like any other process: a binary, flags, an exit status", nil},
 	{"cmd/etcd-appliance/...", module + "sim/...", "the program on the instances contains neither the simulator nor the local cloud", []string{"cmd/etcd-appliance/internal/instance/instancetest"}},
 	{"cmd/internal/...", module + "sim/...", "the program on the instances contains neither the simulator nor the local cloud", []string{"cmd/internal/config/configtest"}},
+	{"cmd/etcd-appliance/internal/instance", module + "cmd/etcd-appliance/internal/command/...", "the daemon is no operator's command", nil},
+	{"cmd/etcd-appliance/internal/instance", module + "cmd/etcd-appliance/internal/ui/...", "the daemon has no terminal", nil},
 	{"sim/awsfake", module + "...", "it fakes AWS and must not depend on the daemon, or it would match the daemon's assumptions instead of AWS", nil},
 	{"sim/etcdfake", module + "agent", "it fakes etcd for effects, and must not depend on the decisions", nil},
 	// sim reads plans and summaries, but no files during a run.
@@ -205,6 +208,69 @@ func TestArchitecture_UsesNoForbiddenNames(t *testing.T) {
 	})
 }
 
+// A capability that a fake may lack is skipped by every seed, in silence.
+func TestArchitecture_PortsHaveNoOptionalCapability(t *testing.T) {
+	byPackage := map[string][]*ast.File{}
+	eachFile(t, func(pkg, file string, tree *ast.File) {
+		if !strings.HasSuffix(file, "_test.go") {
+			byPackage[pkg] = append(byPackage[pkg], tree)
+		}
+	})
+	for _, pkg := range []string{"effects", "effects/archive", "effects/archiver"} {
+		interfaces, functions := declaredPorts(byPackage[pkg])
+		if len(interfaces) == 0 {
+			t.Errorf("%s has no ports", pkg)
+		}
+		for _, tree := range byPackage[pkg] {
+			for n := range ast.Preorder(tree) {
+				switch n := n.(type) {
+				case *ast.TypeAssertExpr:
+					if _, isLiteral := n.Type.(*ast.InterfaceType); isLiteral || interfaces[lastName(n.Type)] {
+						t.Errorf("%s: %s: add the method to the port", pkg, types.ExprString(n))
+					}
+				case *ast.BinaryExpr:
+					if functions[lastName(n.X)] && lastName(n.Y) == "nil" {
+						t.Errorf("%s: %s: every caller must provide the function", pkg, types.ExprString(n))
+					}
+				}
+			}
+		}
+	}
+}
+
+// declaredPorts returns the names of all interfaces, and of the functions in the structs Options and Ports.
+func declaredPorts(files []*ast.File) (interfaces, functions map[string]bool) {
+	interfaces = map[string]bool{}
+	functions = map[string]bool{}
+	for _, tree := range files {
+		for n := range ast.Preorder(tree) {
+			spec, isType := n.(*ast.TypeSpec)
+			if !isType {
+				continue
+			}
+			if _, is := spec.Type.(*ast.InterfaceType); is {
+				interfaces[spec.Name.Name] = true
+			}
+			ports, isStruct := spec.Type.(*ast.StructType)
+			if !isStruct || spec.Name.Name != "Options" && spec.Name.Name != "Ports" {
+				continue
+			}
+			for _, field := range ports.Fields.List {
+				if _, is := field.Type.(*ast.FuncType); is {
+					functions[field.Names[0].Name] = true
+				}
+			}
+		}
+	}
+	return interfaces, functions
+}
+
+// lastName returns c for a.b.c.
+func lastName(e ast.Expr) string {
+	text := types.ExprString(e)
+	return text[strings.LastIndex(text, ".")+1:]
+}
+
 // The top-level directories are fixed, so that everything is easy to find.
 func TestArchitecture_TopLevelIsFixed(t *testing.T) {
 	want := []string{
@@ -238,24 +304,21 @@ func TestArchitecture_TopLevelIsFixed(t *testing.T) {
 	}
 }
 
-// areas lists what each area of the program may import from the others (cmd/README.md). The areas
-// of the commands do not import each other, so what they share has one place.
-var areas = map[string][]string{
-	"status":   nil,
-	"relay":    {"cluster", "command/ui", "command/plan"},
-	"cluster":  {"status/...", "command/ui", "relay"},
-	"command":  {"cluster/...", "relay", "status/...", "stack/lifecycle"},
-	"instance": {"cluster/connect", "status/...", "data/kept"},
-	"stack":    shared,
-	"members":  shared,
-	"access":   shared,
-	"diagnose": shared,
-	"data":     append(slices.Clone(shared), "diagnose/preflight"),
+// layers lists the areas of the program, the lowest first (cmd/README.md). An area imports only lower
+// layers. The daemon and the commands are in one layer, so what they share has one place.
+var layers = [][]string{
+	{"ui", "status"},
+	{"relay"},
+	{"cluster"},
+	{"command"},
+	{"instance", "stack", "members", "data", "access", "diagnose"},
 }
 
-var shared = []string{"command/...", "cluster/...", "relay", "status/..."}
+func layerOf(area string) int {
+	return slices.IndexFunc(layers, func(areas []string) bool { return slices.Contains(areas, area) })
+}
 
-func TestArchitecture_AreasImportOnlyWhatTheyShare(t *testing.T) {
+func TestArchitecture_ImportsRunOneWay(t *testing.T) {
 	const internal = "cmd/etcd-appliance/internal/"
 	for pkg, imports := range packages(t, false) {
 		below, isInternal := strings.CutPrefix(pkg, internal)
@@ -263,14 +326,14 @@ func TestArchitecture_AreasImportOnlyWhatTheyShare(t *testing.T) {
 			continue
 		}
 		area, _, _ := strings.Cut(below, "/")
-		allowed, exists := areas[area]
-		if !exists {
+		if layerOf(area) < 0 {
 			t.Errorf("%s is in no area: move it into one of cmd/README.md", pkg)
 		}
 		for _, i := range imports {
 			other, isInternal := strings.CutPrefix(i, module+internal)
-			if isInternal && !covers(area+"/...", other) && !slices.ContainsFunc(allowed, func(a string) bool { return covers(a, other) }) {
-				t.Errorf("%s imports %s: move what both need into command or cluster", below, other)
+			otherArea, _, _ := strings.Cut(other, "/")
+			if isInternal && otherArea != area && layerOf(otherArea) >= layerOf(area) {
+				t.Errorf("%s imports %s: move what both need into a lower layer", below, other)
 			}
 		}
 	}

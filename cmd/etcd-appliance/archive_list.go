@@ -12,13 +12,13 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
 func newArchiveListCommand() *cobra.Command {
-	return command.New(&cobra.Command{
+	return builder.New(&cobra.Command{
 		Use:   "list [CLUSTER | s3://BUCKET/PREFIX]",
 		Short: "show what can be restored",
 		Long: `Show the times and revisions to which you can restore a cluster. This also works

@@ -20,7 +20,7 @@ import (
 func newArchiveRunCommand() *cobra.Command {
 	var e cluster.EtcdFlags
 	var writer archive.Config
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "run s3://BUCKET/PREFIX",
 		Short: "continuously back up any etcd cluster to S3",
 		Long: `Back up any etcd cluster to S3 until you stop the command. It uploads a full

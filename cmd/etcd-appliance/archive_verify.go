@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -26,7 +26,7 @@ type verifyFlags struct {
 
 func newArchiveVerifyCommand() *cobra.Command {
 	var f verifyFlags
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "verify [CLUSTER | s3://BUCKET/PREFIX]",
 		Short: "check that the archive can be restored",
 		Long: `Check that the archive can be restored. The command rebuilds the latest revision

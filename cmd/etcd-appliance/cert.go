@@ -39,7 +39,7 @@ type certificateFlags struct {
 // newCertCommand creates a client's certificate.
 func newCertCommand() *cobra.Command {
 	var f certificateFlags
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "cert {--user NAME | --no-user}",
 		Short: "issue or renew a client certificate",
 		Long: `Get a client certificate, and print the settings with which to connect. The

@@ -11,7 +11,7 @@ import (
 
 func newCreateCommand() *cobra.Command {
 	var r lifecycle.Request
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "create",
 		Short: "create a cluster, or bring a deleted one back",
 		Long: `Create a cluster as a CloudFormation stack, in the account and region of your
@@ -37,7 +37,7 @@ failure, fix the cause and run it again: it removes the failed stack first.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt, NeedsName: true}, func(ctx context.Context, c *command.Call) error {
 		r.Name, c.PublicWords = c.Name, r.PublicWords()
-		return c.Session().Create(ctx, r.WithParameters(c.Command.Flags()))
+		return newSession(c).Create(ctx, r.WithParameters(c.Command.Flags()))
 	})
 	r.AddCreateFlags(cmd.Flags())
 	_ = cmd.RegisterFlagCompletionFunc("set", lifecycle.CompleteParameter) // the flag exists

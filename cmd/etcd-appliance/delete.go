@@ -13,7 +13,7 @@ import (
 
 func newDeleteCommand() *cobra.Command {
 	var d lifecycle.Deletion
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "delete",
 		Short: "delete a cluster, but keep its backups",
 		Long: `Delete a cluster's instances and its stack. The command prompts you to type the
@@ -34,7 +34,7 @@ If you interrupt the command, run it again to resume.`,
 			return cli.UsageError(errors.New("--yes requires --stack, or the name as an argument"))
 		}
 		d.Name = c.Name
-		return c.Session().Delete(ctx, d)
+		return newSession(c).Delete(ctx, d)
 	})
 	cmd.Flags().BoolVar(&d.Purge, "purge", false, "also delete all data, the CA key, the hosted zone and the logs")
 	cmd.Flags().BoolVar(&d.Force, "force", false, "delete the cluster even if its last writes may not be archived")

@@ -15,7 +15,7 @@ import (
 func newDismissCommand() *cobra.Command {
 	var d access.Dismissal
 	var members cluster.Flags
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "dismiss NAME",
 		Short: "remove an application's user and access",
 		Long: `Undo admit. The command deletes the etcd user NAME, stops issuing certificates

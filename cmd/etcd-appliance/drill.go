@@ -13,12 +13,12 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/revert"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/drill"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
@@ -30,7 +30,7 @@ const drillElsewhere = "the drill needs a machine in the VPC that is not a membe
 
 func newDrillCommand() *cobra.Command {
 	var o drill.Options
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "drill",
 		Short: "test that a stack recovers from failures without data loss",
 		Long: `Test in your own account that a cluster survives failures. While a client writes

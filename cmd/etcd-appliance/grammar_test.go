@@ -188,7 +188,7 @@ func TestGrammar_HasOneSetOfConnectionFlags(t *testing.T) {
 // package command has given it reads answers.
 func TestGrammar_OnlyTheTerminalPrompts(t *testing.T) {
 	prompts := regexp.MustCompile(`y/N|PromptEnd|Terminal\{[^}]*In:|os\.Stdin|InOrStdin`)
-	allowed := regexp.MustCompile(`^internal/command/`)
+	allowed := regexp.MustCompile(`^internal/(command|ui)/`)
 	err := filepath.WalkDir(".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || allowed.MatchString(name) {
 			return err
@@ -261,7 +261,7 @@ func TestRevert_RefusesToSelectAllKeysByDefault(t *testing.T) {
 	}
 }
 
-// The files of a command are NAME.go and NAME_*.go. What two commands share belongs below internal.
+// The files of a command are NAME.go and NAME_*.go. What two commands share belongs below internal, and main.go wires it.
 func TestGrammar_NoCommandUsesAnothersFile(t *testing.T) {
 	names, _ := filepath.Glob("*.go")
 	owners, files := map[string]string{}, map[string]*ast.File{}
@@ -278,7 +278,7 @@ func TestGrammar_NoCommandUsesAnothersFile(t *testing.T) {
 	}
 	for name, file := range files {
 		for _, used := range file.Unresolved { //nolint:staticcheck // likewise
-			if owner := owners[used.Name]; owner != "" && owner != ownerOf(name) && name != "main.go" {
+			if owner := owners[used.Name]; owner != "" && owner != "main" && owner != ownerOf(name) && name != "main.go" {
 				t.Errorf("%s uses %s of the command %s", name, used.Name, owner)
 			}
 		}

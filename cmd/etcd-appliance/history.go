@@ -17,8 +17,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/revert"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -64,7 +64,7 @@ and those of a deleted cluster. Times are in UTC.`,
 		keys, _ := splitLocation(args)
 		return len(keys) == 2 || len(keys) == 1 && cmd.Flags().Changed("prefix")
 	})
-	command.New(cmd, command.Spec{Needs: command.Archive, Prints: command.Data, Lists: true, IsArgument: isArgument}, func(ctx context.Context, c *command.Call) error {
+	builder.New(cmd, command.Spec{Needs: command.Archive, Prints: command.Data, Lists: true, IsArgument: isArgument}, func(ctx context.Context, c *command.Call) error {
 		keys, from := splitLocation(c.Args)
 		store, err := c.Archive(ctx, from)
 		if err != nil {

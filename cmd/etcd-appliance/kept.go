@@ -17,7 +17,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -177,7 +177,7 @@ writes. A copy in the archive remains until you delete it from S3.`,
 		Example: "  etcd-appliance kept delete prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
 	}
-	return command.New(cmd, command.Spec{
+	return builder.New(cmd, command.Spec{
 		IsArgument:  command.NameBeforeOne(cmd),
 		Credentials: command.Instance, Changes: command.AfterPrompt, HasNoData: true,
 		When: func(c *command.Call, spec *command.Spec) {

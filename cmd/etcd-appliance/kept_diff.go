@@ -17,11 +17,11 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/kept"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/effects/kept"
 )
 
 // keptDiff shows what kept data has and the cluster lacks.
@@ -56,7 +56,7 @@ summary.`,
 		Example: "  etcd-appliance kept diff prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
 	}
-	command.New(cmd, command.Spec{
+	builder.New(cmd, command.Spec{
 		IsArgument: command.NameBeforeOne(cmd),
 		Needs:      command.Host, Credentials: command.Instance, Prints: command.Data, Lists: true,
 		When: func(c *command.Call, spec *command.Spec) {

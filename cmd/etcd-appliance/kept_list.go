@@ -29,7 +29,7 @@ type listedData struct {
 }
 
 func newKeptListCommand(k *keptData) *cobra.Command {
-	return command.New(&cobra.Command{
+	return builder.New(&cobra.Command{
 		Use:   "list",
 		Short: "list the kept data on the instances and in the archive",
 		Long: `List the old data of former members, where each copy is, and whether it may have

@@ -16,7 +16,7 @@ import (
 )
 
 func newListCommand() *cobra.Command {
-	return command.New(&cobra.Command{
+	return builder.New(&cobra.Command{
 		Use:   "list",
 		Short: "list the clusters of a region",
 		Long: `List the clusters in an AWS region, with their health, etcd version and size.
@@ -27,7 +27,7 @@ that was deleted with --purge is not listed.`,
 		Example: `  etcd-appliance list
   etcd-appliance list --region eu-central-1`,
 	}, command.Spec{Needs: command.Account, Lists: true}, func(ctx context.Context, c *command.Call) error {
-		clusters, err := c.Session().List(ctx)
+		clusters, err := newSession(c).List(ctx)
 		switch {
 		case err != nil:
 			return err

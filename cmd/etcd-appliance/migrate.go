@@ -9,8 +9,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/migrate"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 )
@@ -83,7 +83,7 @@ func newMigrationCommand(run func(*operation.Migrate, context.Context) (operatio
 	var ca cluster.ExistingCA
 	name := cmd.Use
 	spec.Changes, cmd.Example = command.AfterPrompt, "  etcd-appliance migrate "+name+" prod"
-	command.New(cmd, spec, func(ctx context.Context, call *command.Call) error {
+	builder.New(cmd, spec, func(ctx context.Context, call *command.Call) error {
 		c, err := o.Config(call.Target)
 		if err != nil {
 			return err

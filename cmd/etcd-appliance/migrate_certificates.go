@@ -15,9 +15,9 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/migrate"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
@@ -28,7 +28,7 @@ import (
 func newMigrateTrustCommand() *cobra.Command {
 	var o cluster.Flags
 	var ca cluster.ExistingCA
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "trust --ca-cert FILE --ca-key FILE",
 		Short: "make the existing cluster and the group trust each other",
 		Long: `Let the group's instances join an existing cluster that uses TLS. The command
@@ -106,7 +106,7 @@ const externalLife = 365 * 24 * time.Hour
 func newMigrateCertCommand() *cobra.Command {
 	var o cluster.Flags
 	var dir string
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "cert HOST...",
 		Short: "create the certificates of an external member, to move out",
 		Long: `Create the TLS files for a member outside the group, so that you can move the

@@ -19,7 +19,7 @@ import (
 func newObserveCommand() *cobra.Command {
 	var record []byte
 	var user string
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use: "observe", Short: "print the result of a query for another machine", Hidden: true,
 	}, command.Spec{Credentials: command.Observer, Prints: command.Data, Endless: true}, func(ctx context.Context, c *command.Call) error {
 		var certificate issued.Certificate

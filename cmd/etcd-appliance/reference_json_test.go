@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access/apps"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/preflight"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/reference"
 )
 

@@ -16,7 +16,7 @@ func newRekeyCommand() *cobra.Command {
 	var f tlschange.Flags
 	var newKey string
 	var closeOld, force bool
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "rekey",
 		Short: "rotate the CA key and invalidate all old certificates",
 		Long: `Replace the cluster's CA key with a new KMS key, without downtime. This

@@ -21,7 +21,7 @@ import (
 
 func newReplaceCommand() *cobra.Command {
 	r := replace.Replacement{Pause: 3 * time.Second}
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "replace [CLUSTER] INSTANCE",
 		Short: "replace one instance",
 		Long: `Terminate one instance, and wait until the Auto Scaling group has replaced it.

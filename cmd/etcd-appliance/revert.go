@@ -11,8 +11,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/revert"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -20,7 +20,7 @@ func newRevertCommand() *cobra.Command {
 	var e cluster.EtcdFlags
 	var r operation.RevertRequest
 	var at, until ui.PastTime
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "revert [CLUSTER] {--prefix PREFIX | --match PATTERN}... --at TIME [--until TIME] [s3://BUCKET/PREFIX]",
 		Short: "revert keys in a running cluster to a point in time",
 		Long: `Undo changes to selected keys, such as an accidental deletion. The keys get the

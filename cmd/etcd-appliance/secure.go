@@ -14,7 +14,7 @@ import (
 func newSecureCommand() *cobra.Command {
 	var f tlschange.Flags
 	var closeHTTP bool
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "secure",
 		Short: "enable TLS on a running cluster, using a KMS key",
 		Long: `Enable TLS on an unencrypted cluster, without downtime. A cluster made with

@@ -30,7 +30,7 @@ type settings struct {
 
 func newSettingsCommand() *cobra.Command {
 	var all bool
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "settings",
 		Short: "show a cluster's settings",
 		Long: `Show how a cluster is configured: the stack parameters that differ from their
@@ -55,7 +55,7 @@ To change a parameter, run update with --set NAME=VALUE.`,
 }
 
 func readSettings(ctx context.Context, c *command.Call) (s settings, err error) {
-	s.Parameters, s.Outputs, err = c.Session().Settings(ctx, c.Name)
+	s.Parameters, s.Outputs, err = newSession(c).Settings(ctx, c.Name)
 	if errors.Is(err, lifecycle.ErrNoStack) {
 		err = nil
 	}

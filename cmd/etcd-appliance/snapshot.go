@@ -9,9 +9,9 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/restore"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/snapshot"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -55,7 +55,7 @@ instance with the newest data, or the one that you name with --instance.`,
   etcd-appliance snapshot save prod --from-disk survivor.db`,
 		Args: cobra.ExactArgs(1),
 	}
-	command.New(cmd, command.Spec{
+	builder.New(cmd, command.Spec{
 		IsArgument: command.NameBeforeOne(cmd),
 		Needs:      command.Host, Credentials: command.Instance, HasNoData: true,
 		Send: func(ctx context.Context, c *command.Call) error {
@@ -128,7 +128,7 @@ If you interrupt the command, run it again to resume.`,
 		Example: "  etcd-appliance snapshot restore prod prod.db\n  gpg --decrypt prod.db.gpg | etcd-appliance snapshot restore prod -",
 		Args:    cobra.ExactArgs(1),
 	}
-	command.New(cmd, command.Spec{
+	builder.New(cmd, command.Spec{
 		IsArgument: command.NameBeforeOne(cmd),
 		Needs:      command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Resumes: true, HasNoData: true, Send: snapshot.Send,
 	}, func(ctx context.Context, c *command.Call) (err error) {

@@ -11,7 +11,7 @@ import (
 
 func newUpdateCommand() *cobra.Command {
 	var r lifecycle.Request
-	cmd := command.New(&cobra.Command{
+	cmd := builder.New(&cobra.Command{
 		Use:   "update",
 		Short: "change a cluster's size, settings, etcd version, OS or release",
 		Long: `Change a cluster that create has made. Everything that you do not name stays as
@@ -35,7 +35,7 @@ roll.`,
 			"  etcd-appliance update prod --cancel",
 	}, command.Spec{Needs: command.Stack, Changes: command.AfterPrompt}, func(ctx context.Context, c *command.Call) error {
 		r.Name, c.PublicWords = c.Name, r.PublicWords()
-		return c.Session().Update(ctx, r.WithParameters(c.Command.Flags()))
+		return newSession(c).Update(ctx, r.WithParameters(c.Command.Flags()))
 	})
 	r.AddUpdateFlags(cmd.Flags())
 	_ = cmd.RegisterFlagCompletionFunc("set", lifecycle.CompleteParameter) // the flag exists

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -11,8 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -22,8 +24,20 @@ const Declared = "declared"
 
 const needsName = "needs-name" // another one
 
+// Directory looks up the stacks of the account.
+type Directory interface {
+	// Names returns the names of the clusters with a group; none after an error.
+	Names(ctx context.Context) []string
+	// AddDeleted tells a stack without a group where its archive and its log are, if it was deleted.
+	AddDeleted(ctx context.Context, to *cluster.Stack)
+}
+
+// Builder builds commands.
+type Builder struct{ Directory Directory }
+
 // New gives a command the flags and the behaviour that follow from its declaration.
-func New(cmd *cobra.Command, spec Spec, run Run) *cobra.Command {
+func (b Builder) New(cmd *cobra.Command, spec Spec, run Run) *cobra.Command {
+	spec.directory = b.Directory
 	cmd.Annotations = map[string]string{Declared: "yes"}
 	if spec.NeedsName {
 		cmd.Annotations[needsName] = "yes"
@@ -43,7 +57,7 @@ func (spec *Spec) addFlags(cmd *cobra.Command) {
 	flags.SortFlags = false
 	if spec.Needs != Account {
 		flags.String("stack", "", "`name` of the cluster, its stack or its group (default: "+config.StackVariable+")")
-		_ = cmd.RegisterFlagCompletionFunc("stack", completeClusters) // the flag exists
+		_ = cmd.RegisterFlagCompletionFunc("stack", spec.completeClusters) // the flag exists
 		cli.Selects.Set(flags, "stack")
 	}
 	if spec.NeedsName {
@@ -89,7 +103,7 @@ func (spec *Spec) addArgs(cmd *cobra.Command) {
 		cmd.Use += " [CLUSTER]"
 	}
 	if spec.IsArgument != nil && cmd.ValidArgsFunction == nil {
-		cmd.ValidArgsFunction = completeClusters
+		cmd.ValidArgsFunction = spec.completeClusters
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if spec.PassesOn { // its flags are not parsed yet

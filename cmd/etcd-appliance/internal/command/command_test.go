@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -17,14 +17,14 @@ func call(t *testing.T, spec Spec, line string) (c *Call) {
 	t.Helper()
 	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"})
 	AddAccountFlags(root)
-	cmd := New(&cobra.Command{Use: "revert", Args: cobra.ArbitraryArgs}, spec, nil)
+	cmd := Builder{}.New(&cobra.Command{Use: "revert", Args: cobra.ArbitraryArgs}, spec, nil)
 	new(cluster.EtcdFlags).Add(cmd.Flags())
 	cmd.Flags().Var(new(ui.Repeated), "prefix", "")
 	new(ui.PastTime).Add(cmd.Flags(), "at", "")
 	cli.Public.Set(cmd.Flags(), "at")
 	kept := &cobra.Command{Use: "kept"}
-	kept.AddCommand(New(&cobra.Command{Use: "diff"}, Spec{}, nil))
-	root.AddCommand(cmd, kept, New(&cobra.Command{Use: "create"}, Spec{NeedsName: true}, nil), &cobra.Command{Use: "version"})
+	kept.AddCommand(Builder{}.New(&cobra.Command{Use: "diff"}, Spec{}, nil))
+	root.AddCommand(cmd, kept, Builder{}.New(&cobra.Command{Use: "create"}, Spec{NeedsName: true}, nil), &cobra.Command{Use: "version"})
 	if err := cmd.ParseFlags(strings.Fields(line)); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestComplete_NamesAccountAndCluster(t *testing.T) {
 }
 
 func TestOwnWords_LeavesTheRestToTheOtherProgram(t *testing.T) {
-	flags := New(&cobra.Command{Use: "etcdctl"}, Spec{Changes: AfterPrompt}, nil).Flags()
+	flags := Builder{}.New(&cobra.Command{Use: "etcdctl"}, Spec{Changes: AfterPrompt}, nil).Flags()
 	for line, want := range map[string]string{
 		"--stack prod get /a --prefix":   "[--stack prod] [get /a --prefix]",
 		"get /a --yes --stack=prod -w j": "[--yes --stack=prod] [get /a -w j]",

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
@@ -26,8 +25,8 @@ func suggest(cmd *cobra.Command, names func(context.Context) []string) ([]string
 	return names(ctx), cobra.ShellCompDirectiveNoFileComp
 }
 
-func completeClusters(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return suggest(cmd, lifecycle.Names)
+func (spec *Spec) completeClusters(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return suggest(cmd, spec.directory.Names)
 }
 
 // CompleteInstances suggests the running instances of the cluster.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -30,7 +29,7 @@ func (c *Call) find(ctx context.Context) (err error) {
 	case c.Name == "":
 		c.Target = cluster.Here(flags)
 	default:
-		if c.Target, err = cluster.Find(ctx, c.Name, flags, lifecycle.AddDeleted); err != nil {
+		if c.Target, err = cluster.Find(ctx, c.Name, flags, c.spec.directory.AddDeleted); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -33,7 +33,7 @@ func wipe(t *testing.T, changes Change, line, input string) (code int, stdout, s
 	t.Helper()
 	inAccount(t)
 	spec := Spec{Needs: Stack, Changes: AfterPrompt, When: func(_ *Call, spec *Spec) { spec.Changes = changes }}
-	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"}, New(&cobra.Command{Use: "wipe"}, spec, func(ctx context.Context, c *Call) error {
+	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"}, Builder{}.New(&cobra.Command{Use: "wipe"}, spec, func(ctx context.Context, c *Call) error {
 		c.Show("Terminates", "a")
 		c.Show("", "b")
 		c.Say("Note  that this is a remark")

@@ -13,10 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
@@ -63,7 +62,7 @@ func endOf(ctx context.Context, err error, line string) string {
 		return "ended: " + line
 	case errors.Is(err, ui.ErrCanceled):
 		return "canceled: " + line
-	case errors.Is(err, lifecycle.ErrAWSContinues):
+	case errors.Is(err, ui.ErrAWSContinues):
 		return "interrupted: " + line + " (AWS continues)"
 	case ctx.Err() != nil: // the change may still succeed
 		return "interrupted: " + line

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -18,7 +17,7 @@ func TestRecord_TellsInterruptionFromFailure(t *testing.T) {
 		err  error
 		want string
 	}{
-		{interrupted, cli.WithHint(lifecycle.ErrAWSContinues, "resume"), "interrupted: update (AWS continues)"},
+		{interrupted, cli.WithHint(ui.ErrAWSContinues, "resume"), "interrupted: update (AWS continues)"},
 		{interrupted, errors.New("interrupted: the daemons continue"), "interrupted: update"},
 		{interrupted, ui.ErrCanceled, "canceled: update"},
 		{interrupted, nil, "ended: update"},

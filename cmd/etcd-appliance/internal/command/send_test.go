@@ -3,7 +3,7 @@ package command
 import (
 	"testing"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 )
 
 func TestSend_ResumesOnlyADeclaredChange(t *testing.T) {

@@ -40,6 +40,8 @@ type Spec struct {
 	When func(*Call, *Spec)
 	// Send runs instead of the command if this machine is not its place, and sends what it must.
 	Send Run
+
+	directory Directory
 }
 
 // Run is the work of a command.

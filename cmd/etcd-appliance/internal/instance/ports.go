@@ -12,7 +12,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/kept"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -25,6 +24,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdutl"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
+	"github.com/etcd-appliance/etcd-appliance/effects/kept"
 	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"

@@ -11,8 +11,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/unpack"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )

@@ -212,7 +212,7 @@ func TestPurge_EndsTheOfferToBringItBack(t *testing.T) {
 				listed, err := d.session.List(t.Context())
 				d.must(err)
 				k := cluster.Stack{Name: "prod", Variables: map[string]string{}}
-				AddDeleted(t.Context(), &k)
+				Directory{}.AddDeleted(t.Context(), &k)
 				for what, offers := range map[string]bool{
 					"delete": strings.Contains(d.out.String(), "create prod"), "list": len(listed) > 0, "status": strings.Contains(cli.HintOf(k.Missing()), "create prod"),
 				} {

@@ -157,8 +157,11 @@ func (s *Session) returnable(ctx context.Context, existing []Cluster) (list []Cl
 	return list, err
 }
 
+// Directory looks up stacks for the commands of all areas.
+type Directory struct{}
+
 // Names returns the names of the clusters with a group; none after an error.
-func Names(ctx context.Context) []string {
+func (Directory) Names(ctx context.Context) []string {
 	settings, err := cluster.AWSSettings(ctx)
 	if err != nil {
 		return nil
@@ -169,7 +172,7 @@ func Names(ctx context.Context) []string {
 
 // AddDeleted tells a stack without a group where its archive and its log are, if CloudFormation lists
 // it as deleted. After an error the stack only counts as missing.
-func AddDeleted(ctx context.Context, to *cluster.Stack) {
+func (Directory) AddDeleted(ctx context.Context, to *cluster.Stack) {
 	settings, err := cluster.AWSSettings(ctx)
 	if err != nil {
 		return

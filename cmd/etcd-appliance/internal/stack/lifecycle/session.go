@@ -19,9 +19,9 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/ui"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
@@ -88,12 +88,9 @@ const outage = 2 * time.Minute
 // renewal is how long a wait tolerates expired credentials. The SDK reads the token of SSO for each attempt.
 const renewal = 30 * time.Minute
 
-// ErrAWSContinues means that Ctrl-C has ended the wait for a change, but not the change.
-var ErrAWSContinues = errors.New("interrupted")
-
 // beforeChange corrects the error of a wait that precedes any change: after Ctrl-C, nothing continues.
 func beforeChange(err error) error {
-	if errors.Is(err, ErrAWSContinues) {
+	if errors.Is(err, ui.ErrAWSContinues) {
 		return ui.ErrCanceled
 	}
 	return err
@@ -123,7 +120,7 @@ func (s *Session) await(ctx context.Context, poll func(context.Context) (done bo
 		return wait.Progress{}, nil
 	})
 	if err != nil && ctx.Err() != nil {
-		return cli.WithHint(ErrAWSContinues, resume)
+		return cli.WithHint(ui.ErrAWSContinues, resume)
 	}
 	return err
 }

@@ -7,8 +7,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/wait"
 )
 
 // mostAttempts ends the questions to a pipe that never runs dry.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 )
 
 // SendRecords makes the terminal of a relayed command write its plan and its questions as data.

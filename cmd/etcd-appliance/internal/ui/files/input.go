@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/wait"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )

@@ -250,7 +250,7 @@ func (r *replay) revoke(lease int64) {
 		return
 	}
 	delete(r.leases, lease)
-	for key := range r.Records {
+	for key := range r.Records { // in any order: all are deleted in one revision
 		if r.Get(key).GetLease() == lease {
 			r.delete(key)
 		}
@@ -265,7 +265,7 @@ func (r *replay) keysIn(from, end []byte) (keys []string) {
 		}
 		return []string{string(from)}
 	}
-	for key := range r.Records {
+	for key := range r.Records { // in any order: callers treat the keys as a set
 		if key >= string(from) && (string(end) == "\x00" || key < string(end)) {
 			keys = append(keys, key)
 		}

@@ -9,12 +9,15 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command/plan"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
 // ErrCanceled means that the operator has declined a plan.
 var ErrCanceled = errors.New("canceled: nothing was changed")
+
+// ErrAWSContinues means that Ctrl-C has ended the wait for a change, but not the change.
+var ErrAWSContinues = errors.New("interrupted")
 
 // Terminal is where a command shows its plan, and has it confirmed. It keeps the plan as a value,
 // and renders each line when it gets it.
