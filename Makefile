@@ -1,4 +1,4 @@
-# make help lists the targets. Everything is built from this checkout and from
+# make help-all lists the targets. Everything is built from this checkout and from
 # pinned Go modules. It requires Go, bash and git, buildah for the image, and dpkg
 # and rpm to test the packages.
 
@@ -71,15 +71,15 @@ N ?= 1000
 START := $(shell date +%s)
 say    = @printf '\n== %s (at %d s)\n' '$(1)' $$(( $$(date +%s) - $(START) ))
 
-EVERYDAY := build test check demo sim ci verify
+EVERYDAY := build test check golden demo sim soak life ci verify help-all
 DESCRIBE := awk -F ':.*\#\# ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
 
-.PHONY: help
-help: ## list these targets
-	@echo 'Everyday'
+.PHONY: help help-all
+help: ## list the everyday targets
 	@for target in $(EVERYDAY); do grep "^$$target:.*## " Makefile; done | $(DESCRIBE)
-	@echo 'Others'
-	@grep -E '^[a-z0-9-]+:.*## ' Makefile | grep -v $(EVERYDAY:%=-e ^%:) | $(DESCRIBE)
+
+help-all: ## list all targets
+	@grep -E '^[a-z0-9-]+:.*## ' Makefile | $(DESCRIBE)
 
 ##### Build
 
@@ -391,7 +391,7 @@ baseline: $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record the data
 # and the simulator have no goroutines. Most goroutines of the daemon meet only in a real cluster:
 # make compat EA_BIN=.cache/race/etcd-appliance runs one.
 CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
-	$(addprefix ./cmd/etcd-appliance/internal/,cluster/connect instance diagnose/preflight status)
+	$(addprefix ./cmd/etcd-appliance/internal/,cluster/connect instance cluster/preflight status)
 # The generated clients of the SDK would take half of the time to compile.
 RACE := $(TAGS) -race -gcflags=all=-dwarf=false -gcflags='$(SDK)=-race=false -l -dwarf=false'
 # These repeat the goroutines of other tests with many inputs, and take as long as all the others.
