@@ -96,6 +96,9 @@ func (r *replicating) List(ctx context.Context, prefix, after, before string) ([
 	return r.memory.List(ctx, prefix, after, before)
 }
 
+// IsSequential makes the number of listings before each one certain.
+func (*replicating) IsSequential() bool { return true }
+
 func (r *replicating) Page(ctx context.Context, prefix, after, before string) ([]Object, bool, error) {
 	list, err := r.List(ctx, prefix, after, before)
 	return list, false, err

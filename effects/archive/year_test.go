@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,10 +22,13 @@ import (
 type yearOld struct {
 	S3
 	names []string
+	mu    sync.Mutex // listings run in parallel
 	lists int
 }
 
 func (y *yearOld) ListObjectsV2(_ context.Context, in *s3.ListObjectsV2Input, _ ...func(*s3.Options)) (*s3.ListObjectsV2Output, error) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
 	y.lists++
 	if in.Delimiter != nil {
 		return &s3.ListObjectsV2Output{CommonPrefixes: []types.CommonPrefix{{Prefix: aws.String(*in.Prefix + "c/")}}}, nil
