@@ -51,7 +51,8 @@ func (t *turn) strandsClients() bool {
 	if votes := t.Disk.Joined || s.Leaderless && votersIn(t.Cluster.Listed()).Has(t.Disk.Member); !votes {
 		return false
 	}
-	if isStarting := !t.server.lastLeaderAt.After(p.Started) && t.Now.Sub(p.Started) <= startTimeout; isStarting && !s.Leaderless {
+	mayHaveServed := t.server.lastLeaderAt.After(p.Started) || p.Started.Before(t.server.firstTurnAt)
+	if !mayHaveServed && t.Now.Sub(p.Started) <= startTimeout && !s.Leaderless {
 		return false // it has no clients
 	}
 	// With a stalled disk etcd never reports that it has lost its leader. If no member responds, all may be overloaded.

@@ -9,6 +9,7 @@ import (
 // serverMemory is what the daemon has seen of the servers on this instance. The start time of its
 // process identifies a server.
 type serverMemory struct {
+	firstTurnAt  time.Time // of this daemon
 	lastLeaderAt time.Time // when the server last had a leader
 
 	lastKnown      time.Time // the last server that ran on the data of a known cluster
@@ -22,6 +23,7 @@ type serverMemory struct {
 
 func (s *serverMemory) advance(o *Observation, commands []Command, isExpelled bool) {
 	p := &o.Process
+	s.firstTurnAt = cmp.Or(s.firstTurnAt, o.Now)
 	if o.Local().hasLeader() {
 		s.lastLeaderAt = o.Now
 	}
