@@ -95,7 +95,11 @@ const faultsShowWithin = 20 * time.Second
 // isSettled reports whether the last failures are over, and the next can be judged by themselves.
 func (c *Checker) isSettled() bool {
 	p, w := &c.promises, c.world
-	isOver := w.Now >= min(p.open.endsAt, c.faultsEnd()) && w.Now-p.open.lastAt >= faultsShowWithin
+	endsAt := min(p.open.endsAt, c.faultsEnd())
+	if p.open.takes(guarantee.Archiver) { // a snapshot can make the archive current while an upload of events still hangs
+		endsAt += world.StoreTimeout
+	}
+	isOver := w.Now >= endsAt && w.Now-p.open.lastAt >= faultsShowWithin
 	isOperated := w.IsRefreshing() || len(w.Errands())+w.Typed > 0
 	if !isOver || isOperated || p.open.mayLackS3(w.Now) || p.client.waitingSince != 0 {
 		return false
