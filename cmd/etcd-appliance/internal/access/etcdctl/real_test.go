@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -194,15 +195,20 @@ func TestRun_DoesWhatTheLineSays(t *testing.T) {
 	s.prints("", "lock --ttl 5 L -- echo -n held", "^held$", s.url)
 
 	ctx, interrupt := context.WithCancel(t.Context())
+	line, err := Parse([]string{"lock", "L", "--ttl", "600"}, os.Getenv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	printed, out := io.Pipe()
 	ended := make(chan error)
 	go func() {
-		_, err := s.run(ctx, "", "lock L --ttl 600", s.url)
-		ended <- err
+		ended <- out.CloseWithError(Run(ctx, &ui.Terminal{In: strings.NewReader(""), Out: out, Err: io.Discard}, s.settings, []string{s.url}, line))
 	}()
-	eventually(t, "the lock is held", func() bool {
-		out, _ := s.run(t.Context(), "", "get L/ --prefix", s.url)
-		return out != ""
-	})
+	// The key exists before etcdctl knows that it has the lock, and an interrupt in between leaves it.
+	if key, _ := bufio.NewReader(printed).ReadString('\n'); !strings.HasPrefix(key, "L/") {
+		t.Errorf("it prints %q", key)
+	}
+	go io.Copy(io.Discard, printed)
 	interrupt()
 	<-ended
 	s.prints("", "get L/ --prefix", "^$", s.url)
