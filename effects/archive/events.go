@@ -464,8 +464,9 @@ func (w *Writer) keep(records []byte, mark Mark) error {
 // mostMarks is how many leases or seconds the header of an object may have. It must fit into longestHeader.
 const mostMarks = 1_000_000
 
-// look asks for the TTLs of the new leases after a revision, which events do not carry. It asks for those of all revisions at once: clients can create thousands of
-// leases a second, and one request after the other would take longer. What it has learned before an error is not asked again.
+// look reads the TTLs of the new leases after a revision, which events do not carry. It reads them for
+// all revisions together, because clients can create thousands of leases a second. A TTL that was read
+// before an error is not read again.
 func (s *session) look(ctx context.Context, list []*mvccpb.Event, last int64) error {
 	news := list[:0:0]
 	for _, e := range list {

@@ -39,7 +39,7 @@ const (
 )
 
 // The depths of a search, in revisions. A writer also needs to know how much of a folder that differs is
-// the cluster's. A command only needs its own folder, and somebody waits for it.
+// the cluster's. A command only needs its own folder, and an operator is waiting.
 const (
 	fullDepth = math.MaxInt32
 	// watchBatch is what etcd sends to a watch that is behind, every 100 ms (mvcc/watcher_group.go watchBatchMaxRevs).

@@ -8,8 +8,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// oldVersions tells which records of some revisions are no key after the last of them: they are
-// deletions, or a later record has replaced them. It takes one bit for each record.
+// oldVersions marks the obsolete records in a range of revisions: deletions, and versions that a
+// later record has replaced. It takes one bit for each record.
 type oldVersions struct {
 	bits    []byte // from the last record to the first
 	records int

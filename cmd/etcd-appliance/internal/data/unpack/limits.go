@@ -18,7 +18,7 @@ import (
 // A file of a few bytes can ask for gigabytes. The other formats cannot: gzip has a window of 32 KiB,
 // bzip2 has blocks of 900 kB, and package tar reads headers of up to 1 MiB.
 const (
-	// largestWindow is that of zstd --long, and twice the dictionary of xz -9.
+	// largestWindow equals the window of zstd --long, and is twice the dictionary of xz -9.
 	largestWindow = 128 << 20
 	// largestIndex is for the list of files in a zip file, which takes five times as much in memory.
 	largestIndex = 4 << 20
