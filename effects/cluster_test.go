@@ -565,3 +565,24 @@ func (l *lines) Write(b []byte) (int, error) {
 	*l++
 	return len(b), nil
 }
+
+func TestRemovedBy_RemembersOnlyProvenRemovals(t *testing.T) {
+	member := func(id uint64, address string) states.Member { return states.Member{ID: id, Address: address} }
+	a, b, c := member(1, "a"), member(2, "b"), member(3, "c")
+	for name, tt := range map[string]struct {
+		list EtcdMembers
+		want []states.Member
+	}{
+		"removed":         {EtcdMembers{ClusterID: 7, Members: []states.Member{a, b}}, []states.Member{c}},
+		"joined again":    {EtcdMembers{ClusterID: 7, Members: []states.Member{a, b, member(4, "c")}}, nil},
+		"forced":          {EtcdMembers{ClusterID: 7, Members: []states.Member{a}}, nil},
+		"another cluster": {EtcdMembers{ClusterID: 8, Members: []states.Member{a, b}}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := removedBy(&states.Cluster{ID: 7, Members: []states.Member{a, b, c}}, &tt.list)
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("removed = %v, want %v", got, tt.want)
+			}
+		})
+	}
+}

@@ -26,6 +26,9 @@ type Cluster struct {
 	// Remaining are the members that any server lists, by ID. They are asked only while there is no
 	// quorum. Applied is 0 for those that do not answer.
 	Remaining []Member
+	// Removed are the last members that this daemon has seen leave the list, unless their instance has
+	// joined again. A server that missed a removal still lists them, but they never vote again.
+	Removed []Member
 	// ListedHere are those that the local server lists on its peer port, where it responds without a quorum too.
 	ListedHere []Member
 }

@@ -10,7 +10,7 @@ type standing uint8
 
 const (
 	terminated standing = iota
-	empty               // its daemon reports an empty disk, or it has never voted
+	empty               // its daemon reports an empty disk, it has never voted, or it was removed for good
 	ranked              // its server reports how much of the log it has applied
 
 	// These count as empty once no server has responded for [totalLossWait]. If that is wrong, the
@@ -72,6 +72,8 @@ func (t *turn) standingOf(id string, listed []Member) standing {
 	case m.Applied > 0:
 		return ranked
 	case t.reportsEmptyDisk(id) && (isRecovery || !t.isFounder(id)):
+		return empty
+	case in.Unhealthy && !isMember && isRecovery && hasInstance(t.Cluster.Removed, id): // the leader would remove it again
 		return empty
 	case in.Unhealthy && !isMember && t.silentFor(id) >= totalLossWait: // as long as the wait for it would be
 		return empty
