@@ -54,7 +54,7 @@ lists the instance IDs.`,
 		}
 		r.Terminal, r.Instance, r.Terminate = c.Terminal, c.Args[0], groups.Terminate
 		r.Describe = func(ctx context.Context) (replace.Group, error) { return describeGroup(ctx, groups) }
-		if r.View, err = viewFor(ctx, c, &settings, r.Instance); err != nil {
+		if r.Survey, err = viewFor(ctx, c, &settings, r.Instance); err != nil {
 			return err
 		}
 		return r.Run(ctx)
@@ -78,7 +78,7 @@ func describeGroup(ctx context.Context, groups cluster.Groups) (replace.Group, e
 
 // viewFor prefers another instance to the one that is replaced, which may be cut off. But that one
 // may also be the last that responds.
-func viewFor(ctx context.Context, c *command.Call, settings *config.Config, id string) (func(context.Context) (*cluster.View, error), error) {
+func viewFor(ctx context.Context, c *command.Call, settings *config.Config, id string) (func(context.Context) (*status.Survey, error), error) {
 	source, err := look.Source(ctx, settings)
 	if err != nil {
 		return nil, err
@@ -96,5 +96,5 @@ func viewFor(ctx context.Context, c *command.Call, settings *config.Config, id s
 	for _, o := range observers {
 		source.Live = append(source.Live, func(ctx context.Context) (*status.Survey, error) { return look.Survey(c.Target).Through(ctx, o) })
 	}
-	return source.View, nil
+	return source.Survey, nil
 }

@@ -44,6 +44,11 @@ type Survey struct {
 	// The change that is in progress, whether or not it is going well.
 	Change *Change `json:"change,omitempty"`
 
+	// LastSent are the statuses in CloudWatch, however old.
+	LastSent []Status `json:"-"`
+
+	dismissed   []string  // see Without
+	isGrown     bool      // see AfterLaunch
 	found       []problem // the same as Problems
 	cloud       *Cloud    // nil if only the daemons have read AWS
 	sent        []Status  // to CloudWatch, for a survey of an instance
@@ -167,6 +172,14 @@ func (v *Survey) Statuses() []*Status {
 		}
 	}
 	return statuses
+}
+
+// Daemons returns copies of [Survey.Statuses].
+func (v *Survey) Daemons() (list []Status) {
+	for _, s := range v.Statuses() {
+		list = append(list, *s)
+	}
+	return list
 }
 
 // askServers checks the members, if no daemon knows the health of all of them. One check of all at the same time also shows which member lags.

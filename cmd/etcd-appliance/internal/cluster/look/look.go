@@ -75,7 +75,7 @@ func InCloudWatch(stack *cluster.Stack, c *config.Config) Surveyor {
 			return nil, err
 		}
 		source.Group = stack.Group
-		v, err := source.View(ctx)
+		v, err := source.Survey(ctx)
 		if err != nil {
 			return nil, ExplainLog(stack, err)
 		}
@@ -85,7 +85,7 @@ func InCloudWatch(stack *cluster.Stack, c *config.Config) Surveyor {
 		if stack.HasNoArchive {
 			v.Verdict.Cause = "It has no archive, so its data cannot be restored."
 		}
-		return v.Survey, nil
+		return v, nil
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -35,7 +34,7 @@ type Replacement struct {
 	Instance string
 	Force    bool // an objection is only a warning
 
-	View      func(context.Context) (*cluster.View, error)
+	Survey    func(context.Context) (*status.Survey, error)
 	Describe  func(context.Context) (Group, error)
 	Terminate func(ctx context.Context, instance string) error
 
@@ -77,18 +76,18 @@ func (r *Replacement) Run(ctx context.Context) error {
 }
 
 // plan waits for one more heartbeat if only the age of the evidence speaks against the termination.
-func (r *Replacement) plan(ctx context.Context) cluster.Loss {
+func (r *Replacement) plan(ctx context.Context) status.Loss {
 	ui.WaitsFor(ctx, "the status of the members")
 	for looks := 0; ; looks++ {
-		v, err := r.View(ctx)
+		v, err := r.Survey(ctx)
 		if err != nil {
-			return cluster.Loss{Role: "unknown", Remains: "unknown", Objection: fmt.Errorf("the state of the cluster is unknown: %w", err)}
+			return status.Loss{Role: "unknown", Remains: "unknown", Objection: fmt.Errorf("the state of the cluster is unknown: %w", err)}
 		}
 		p := v.MayLose(r.Instance)
 		if v.Remote {
 			p.Unchecked = append(p.Unchecked, "any failure since this status was sent to CloudWatch, "+ui.Ago(v.Here.At))
 		}
-		if !errors.Is(p.Objection, cluster.ErrOutdated) || r.Force || looks == looksPerHeartbeat || wait.Sleep(ctx, r.Pause) != nil {
+		if !errors.Is(p.Objection, status.ErrOutdated) || r.Force || looks == looksPerHeartbeat || wait.Sleep(ctx, r.Pause) != nil {
 			return p
 		}
 	}
@@ -97,7 +96,7 @@ func (r *Replacement) plan(ctx context.Context) cluster.Loss {
 // looksPerHeartbeat outlasts [status.HeartbeatEvery], at one look in 3 s.
 const looksPerHeartbeat = 12
 
-func (r *Replacement) show(p *cluster.Loss, g *Group) {
+func (r *Replacement) show(p *status.Loss, g *Group) {
 	r.Show("Terminates", "%s with its volumes: %s", r.Instance, p.Role)
 	r.Show("Remains", "%s", p.Remains)
 	r.Show("Launches", "a new instance of %s, which gets its data from the cluster", g.Name)
@@ -109,7 +108,7 @@ func (r *Replacement) show(p *cluster.Loss, g *Group) {
 	}
 }
 
-func (r *Replacement) refuse(p *cluster.Loss) error {
+func (r *Replacement) refuse(p *status.Loss) error {
 	if p.Objection == nil || r.Force {
 		return nil
 	}
@@ -138,7 +137,7 @@ func (r *Replacement) pending(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v, err := r.View(ctx)
+	v, err := r.Survey(ctx)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -18,7 +17,7 @@ import (
 
 // viewOf returns a cluster of i-0, i-1 and so on: + is a healthy voter, o one that was healthy 24 s
 // ago, and - an unhealthy one.
-func viewOf(members string) *cluster.View {
+func viewOf(members string) *status.Survey {
 	v := &status.Survey{At: time.Now()}
 	v.Here.Members.Known.Is = states.Yes
 	for i, kind := range members {
@@ -28,7 +27,7 @@ func viewOf(members string) *cluster.View {
 		}
 		v.Members = append(v.Members, m)
 	}
-	return &cluster.View{Survey: v}
+	return v
 }
 
 // The last view of each case repeats.
@@ -45,7 +44,7 @@ func TestReplacement_NeedsRecentEvidenceAfterThePrompt(t *testing.T) {
 			Describe: func(context.Context) (Group, error) {
 				return Group{Lifecycle: map[string]string{"i-0": "InService"}}, nil
 			},
-			View: func(context.Context) (v *cluster.View, _ error) {
+			Survey: func(context.Context) (v *status.Survey, _ error) {
 				v, views = viewOf(views[0]), views[min(1, len(views)-1):]
 				return v, nil
 			},

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
@@ -277,20 +276,20 @@ func (r *roller) replaced(now *Look) bool {
 	return i.Lifecycle == "" && len(now.running(r.To)) > r.done
 }
 
-// mayLose returns why the next instance must stay, or another that the roll would terminate later.
+// mayLose returns why the next instance must stay, or another that the roll would terminate later. The
+// quorum survives, because the cluster is settled and has at least three voters.
 func (r *roller) mayLose(ctx context.Context, now *Look, next clusterview.Instance) error {
 	var daemons []status.Status
 	if r.Daemons != nil {
 		daemons = r.Daemons(ctx)
 	}
-	v := cluster.OfServers(now.View, now.Lock.Owner, daemons)
 	for _, in := range now.notRunning(r.To) {
-		loss := v.MayLose(in.ID)
-		if loss.Objection != nil {
-			return loss.Objection
+		unchecked, objection := status.MayDiscard(in.ID, status.Newest(in.ID, daemons))
+		if objection != nil {
+			return objection
 		}
-		if in.ID == next.ID && len(loss.Unchecked) > 0 {
-			r.say("Unchecked for " + in.ID + ": " + strings.Join(loss.Unchecked, "; ") + ".")
+		if in.ID == next.ID && len(unchecked) > 0 {
+			r.say("Unchecked for " + in.ID + ": " + strings.Join(unchecked, "; ") + ".")
 		}
 	}
 	return nil

@@ -13,7 +13,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -243,7 +242,7 @@ func (d *deletion) distrustRole(ctx context.Context) error {
 func (d *deletion) awaitArchived(ctx context.Context) error {
 	d.say("Waiting for the leader to confirm that the archive is current.")
 	now := time.Now()
-	err := d.awaitSurvey(ctx, d.stack, 40*d.pause, func(v *cluster.View) error { return archivedSince(v.Here.Archive, now) })
+	err := d.awaitSurvey(ctx, d.stack, 40*d.pause, func(v *status.Survey) error { return archivedSince(v.Here.Archive, now) })
 	if isObserved(err) {
 		return refuse("see etcd-appliance status --stack "+d.stack.name+forceHint, "nothing was deleted, because the last writes may not be archived: %w", err)
 	}

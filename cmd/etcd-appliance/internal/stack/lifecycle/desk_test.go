@@ -21,7 +21,6 @@ import (
 	logstypes "github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
@@ -213,7 +212,7 @@ func (d *desk) awaitHealthy() { d.awaitStatus(true) }
 
 func (d *desk) awaitStatus(healthy bool) {
 	since := time.Now()
-	d.must(d.session.awaitSurvey(d.Context(), d.stack(), time.Minute, func(v *cluster.View) error {
+	d.must(d.session.awaitSurvey(d.Context(), d.stack(), time.Minute, func(v *status.Survey) error {
 		if v.Healthy != healthy || v.Here.At.Before(since) {
 			return fmt.Errorf("the problems are %q", v.Problems)
 		}

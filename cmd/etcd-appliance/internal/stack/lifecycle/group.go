@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -84,7 +85,7 @@ func (s *Session) logOf(k *stack) *cloudwatch.Group {
 }
 
 // survey returns what status --stack shows.
-func (s *Session) survey(ctx context.Context, k *stack) (*cluster.View, error) {
+func (s *Session) survey(ctx context.Context, k *stack) (*status.Survey, error) {
 	g, err := s.groupOf(ctx, k)
 	if err != nil {
 		return nil, err
@@ -93,12 +94,12 @@ func (s *Session) survey(ctx context.Context, k *stack) (*cluster.View, error) {
 }
 
 // view accepts a group that does not exist.
-func (s *Session) view(ctx context.Context, name string, g *group) (*cluster.View, error) {
+func (s *Session) view(ctx context.Context, name string, g *group) (*status.Survey, error) {
 	source := cluster.Source{AWS: s.aws, LogGroup: cloudwatch.GroupOf(name)}
 	if g != nil {
 		source.Group = g.name()
 	}
-	return source.View(ctx)
+	return source.Survey(ctx)
 }
 
 // observed is an objection to a status that was read, unlike the error of a request.
@@ -107,7 +108,7 @@ type observed struct{ error }
 func isObserved(err error) bool { return errors.As(err, &observed{}) }
 
 // awaitSurvey waits for a status without an objection, and returns the last one after a limit.
-func (s *Session) awaitSurvey(ctx context.Context, k *stack, limit time.Duration, objection func(*cluster.View) error) error {
+func (s *Session) awaitSurvey(ctx context.Context, k *stack, limit time.Duration, objection func(*status.Survey) error) error {
 	deadline := time.Now().Add(limit)
 	return s.await(ctx, func(ctx context.Context) (bool, error) {
 		v, err := s.survey(ctx, k)

@@ -11,7 +11,6 @@ import (
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -43,7 +42,7 @@ type moment struct {
 	group      *group
 	refresh    astypes.InstanceRefresh // the newest; zero if there is none
 	isUpdating bool                    // CloudFormation has not begun the rollback, or has given it up
-	view       *cluster.View           // nil if there is none
+	view       *status.Survey          // nil if there is none
 }
 
 // step takes one step of a rollback, and reports whether the group is free for CloudFormation's part.

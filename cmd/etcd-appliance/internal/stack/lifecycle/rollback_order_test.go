@@ -12,7 +12,6 @@ import (
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
@@ -359,7 +358,7 @@ func momentOf(instances string) *moment {
 	m := &moment{
 		at: now, group: &group{DesiredCapacity: aws.Int32(3), LaunchTemplate: version("3")},
 		refresh: astypes.InstanceRefresh{InstanceRefreshId: aws.String("back"), Status: astypes.InstanceRefreshStatusInProgress},
-		view:    &cluster.View{Survey: &status.Survey{At: now, Here: status.Status{At: now, Members: status.Members{Known: status.Fact{Is: states.Yes}}}}},
+		view:    &status.Survey{At: now, Here: status.Status{At: now, Members: status.Members{Known: status.Fact{Is: states.Yes}}}},
 	}
 	for n, kind := range instances {
 		id := fmt.Sprint(n)

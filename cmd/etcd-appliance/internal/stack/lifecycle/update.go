@@ -16,7 +16,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -38,7 +37,7 @@ type update struct {
 	software   *software // nil: the release stays
 	changes    *changeSet
 
-	seen         *cluster.View // before the update; nil because of unseen
+	seen         *status.Survey // before the update; nil because of unseen
 	unseen       error
 	isUnreadable bool // the daemons should have sent a status
 	findings
@@ -385,7 +384,7 @@ func (u *update) verify(ctx context.Context, k *stack, result string) error {
 	}
 	u.say("The stack is %s. Waiting for the cluster's status.", result)
 	ended := time.Now()
-	switch err := u.awaitSurvey(ctx, k, 300*u.pause, func(v *cluster.View) error { return u.objectionTo(v.Survey, ended) }); {
+	switch err := u.awaitSurvey(ctx, k, 300*u.pause, func(v *status.Survey) error { return u.objectionTo(v, ended) }); {
 	case err != nil && !isObserved(err):
 		return err
 	case err != nil:

@@ -10,7 +10,6 @@ import (
 
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -236,7 +235,7 @@ func (u *update) observeWhile(ctx context.Context, limit time.Duration, reason f
 	if reason() == nil {
 		return nil
 	}
-	err := u.awaitSurvey(ctx, u.stack, limit, func(v *cluster.View) error {
+	err := u.awaitSurvey(ctx, u.stack, limit, func(v *status.Survey) error {
 		u.seen = v
 		return reason()
 	})
@@ -253,7 +252,7 @@ func (u *update) loss() (outdated error) {
 	}
 	for _, id := range u.group.instancesIn(string(astypes.LifecycleStateInService)) {
 		err := u.seen.AfterLaunch().MayLose(id).Objection
-		if err != nil && !errors.Is(err, cluster.ErrOutdated) {
+		if err != nil && !errors.Is(err, status.ErrOutdated) {
 			return err
 		}
 		outdated = cmp.Or(outdated, err)
@@ -263,7 +262,7 @@ func (u *update) loss() (outdated error) {
 
 // checkLosses is for the plan, which needs no permission yet.
 func (u *update) checkLosses(context.Context) error {
-	if err := u.loss(); err != nil && !errors.Is(err, cluster.ErrOutdated) {
+	if err := u.loss(); err != nil && !errors.Is(err, status.ErrOutdated) {
 		return u.objectToLoss(err)
 	}
 	return nil
@@ -272,7 +271,7 @@ func (u *update) checkLosses(context.Context) error {
 // awaitPermission waits for the next heartbeat if the last one is too old to start the refresh.
 func (u *update) awaitPermission(ctx context.Context) error {
 	if err := u.observeWhile(ctx, 20*u.pause, func() error {
-		if err := u.loss(); errors.Is(err, cluster.ErrOutdated) && !u.force {
+		if err := u.loss(); errors.Is(err, status.ErrOutdated) && !u.force {
 			return errors.New("its next status")
 		}
 		return nil

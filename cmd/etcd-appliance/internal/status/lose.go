@@ -1,4 +1,4 @@
-package cluster
+package status
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -16,7 +15,7 @@ import (
 // status in CloudWatch is that new for a part of each heartbeat, so a caller can wait for the next.
 const evidenceAge = 20 * time.Second
 
-// ErrOutdated is the objection that a newer view may not have.
+// ErrOutdated is the objection that a newer survey may not have.
 var ErrOutdated = errors.New("the members' status is too old")
 
 // Loss is what the termination of an instance means for its cluster.
@@ -39,18 +38,16 @@ type tally struct {
 
 // MayLose judges the termination of an instance. It must cost neither the quorum nor a write, and
 // only recent facts can show that.
-func (v *View) MayLose(id string) Loss {
-	n, own := v.tally(id), v.lastStatus(id)
+func (v *Survey) MayLose(id string) Loss {
+	n, own := v.tally(id), Newest(id, slices.Concat(v.Daemons(), v.LastSent))
 	quorum := states.Quorum(n.voters)
 	l := Loss{Role: v.roleOf(id), Remains: fmt.Sprintf("%s of %d, and the quorum is %d", cli.Plural(n.healthy, "healthy voter", "healthy voters"), n.voters, quorum)}
-	// To refuse here would keep every dead instance, whose replacement is the cure.
-	if own == nil {
-		l.Unchecked = append(l.Unchecked, "whether it has kept data, because its daemon does not respond")
-	}
+	unchecked, ownWrites := MayDiscard(id, own)
+	l.Unchecked = unchecked
 	isEmpty := own != nil && own.Member.Data.Is == states.DiskEmpty && v.At.Sub(own.At) <= evidenceAge && !v.isVoter(id)
 	switch lock := v.Upgrade().Lock; {
-	case ownWritesOf(own) != nil:
-		l.Objection = cli.WithHint(fmt.Errorf("%s may have the only copy of some writes: %s", id, ownWritesOf(own)), "etcd-appliance status shows what to do first")
+	case ownWrites != nil:
+		l.Objection = ownWrites
 	case isEmpty:
 	case n.voters == 1 && n.votes && v.isVoter(id):
 		l.Objection = cli.WithHint(fmt.Errorf("%s is the only voter", id), "first run etcd-appliance update --instances 3")
@@ -67,10 +64,10 @@ func (v *View) MayLose(id string) Loss {
 	return l
 }
 
-func (v *View) tally(id string) (n tally) {
+func (v *Survey) tally(id string) (n tally) {
 	// It can have been promoted since, and an abandoned launch gives it no time to leave.
-	isLaunching := slices.ContainsFunc(v.NonMembers, func(in status.Instance) bool { return in.ID == id && in.Phase == status.Launching })
-	if m := v.MemberOf(id); isLaunching || m != nil && (m.Role != status.Learner || m.Phase == status.Launching) {
+	isLaunching := slices.ContainsFunc(v.NonMembers, func(in Instance) bool { return in.ID == id && in.Phase == Launching })
+	if m := v.MemberOf(id); isLaunching || m != nil && (m.Role != Learner || m.Phase == Launching) {
 		n.votes, n.voters = true, 1
 	}
 	if v.isGrown { // and the instance is no voter by the time it is terminated
@@ -78,7 +75,7 @@ func (v *View) tally(id string) (n tally) {
 	}
 	for i := range v.Members {
 		m := &v.Members[i]
-		if m.Instance == id || m.Role == status.Learner {
+		if m.Instance == id || m.Role == Learner {
 			continue
 		}
 		n.voters++
@@ -96,12 +93,12 @@ func (v *View) tally(id string) (n tally) {
 	return n
 }
 
-func (v *View) isVoter(id string) bool {
+func (v *Survey) isVoter(id string) bool {
 	m := v.MemberOf(id)
-	return m != nil && m.Role != status.Learner
+	return m != nil && m.Role != Learner
 }
 
-func (v *View) roleOf(id string) string {
+func (v *Survey) roleOf(id string) string {
 	m := v.MemberOf(id)
 	if m == nil {
 		return "not a member"
@@ -109,13 +106,41 @@ func (v *View) roleOf(id string) string {
 	return string(m.Role) + ", " + cmp.Or(map[states.Fact]string{states.Yes: "healthy", states.No: "unhealthy"}[m.Health.Is], "of unknown health")
 }
 
-// ownWritesOf accepts nil.
-func ownWritesOf(s *status.Status) *states.Report {
-	if s == nil {
-		return nil
+// MayDiscard is the part of [Survey.MayLose] that concerns the disk of an instance. last is the newest
+// status of its daemon, however old, or nil.
+func MayDiscard(id string, last *Status) (unchecked []string, objection error) {
+	if last == nil { // a refusal would keep every dead instance, whose replacement is the cure
+		return []string{"whether it has kept data, because its daemon does not respond"}, nil
 	}
-	if i := slices.IndexFunc(s.Reports, status.ShowsOwnWrites); i >= 0 {
-		return &s.Reports[i]
+	if i := slices.IndexFunc(last.Reports, ShowsOwnWrites); i >= 0 {
+		err := fmt.Errorf("%s may have the only copy of some writes: %s", id, &last.Reports[i])
+		return nil, cli.WithHint(err, "etcd-appliance status shows what to do first")
 	}
-	return nil
+	return nil, nil
+}
+
+// Newest returns the newest status of an instance in a list; nil if there is none.
+func Newest(instance string, list []Status) (newest *Status) {
+	for i := range list {
+		if s := &list[i]; s.Instance == instance && (newest == nil || s.At.After(newest.At)) {
+			newest = s
+		}
+	}
+	return newest
+}
+
+// Without returns the survey in which these instances count as leaving. The group shows a termination
+// only some time after the request.
+func (v *Survey) Without(instances ...string) *Survey {
+	next := *v
+	next.dismissed = slices.Concat(v.dismissed, instances)
+	return &next
+}
+
+// AfterLaunch returns the survey for a refresh with the templates' hooks. It terminates an instance
+// only after a new one is a healthy voter, and after the old member has left.
+func (v *Survey) AfterLaunch() *Survey {
+	next := *v
+	next.isGrown = true
+	return &next
 }
