@@ -24,8 +24,7 @@ import (
 // admitFlags are the flags of admit.
 type admitFlags struct {
 	access.Application
-	members cluster.Flags
-	days    int
+	days int
 
 	user        string // in etcd
 	isConfirmed bool   // a plan was shown, and confirmed
@@ -98,7 +97,7 @@ whole cluster, after it has shown which clients would be locked out.`,
 	cli.StaysHere.Set(flags, "dir")
 	cli.Public.Set(flags, "role")
 	cli.Selects.Set(flags, "role", "password-hash")
-	f.members.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
+	cluster.AddMembers(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
 	cmd.MarkFlagsOneRequired("prefix", "read-prefix", "role")
 	cmd.MarkFlagsMutuallyExclusive("role", "dir")
 	cmd.MarkFlagsMutuallyExclusive("days", "valid-for")
@@ -107,16 +106,15 @@ whole cluster, after it has shown which clients would be locked out.`,
 
 func (f *admitFlags) run(ctx context.Context, c *command.Call) error {
 	if c.Query != "" {
-		return relay.Respond(ctx, c.Out, c.Query, f.Query(f.connector(c)))
+		return relay.Respond(ctx, c.Out, c.Query, f.Query(c.Cluster))
 	}
-	if _, err := f.confirm(ctx, c, nil); err != nil {
+	if _, err := f.confirm(ctx, c, func(*access.Grants) error { return nil }); err != nil {
 		return unlessNothingToChange(err)
 	}
-	etcd, err := f.members.Connect(ctx, c.Target)
+	etcd, err := c.Etcd(ctx)
 	if err != nil {
 		return err
 	}
-	defer etcd.Close()
 	return f.withPassword(c, func() error { return f.Admit(ctx, etcd, c.Out) })
 }
 
@@ -138,12 +136,7 @@ func (f *admitFlags) withPassword(c *command.Call, admit func() error) error {
 
 // send prompts on this machine, and keeps the private key here.
 func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
-	observer, err := c.Observe(ctx)
-	if err != nil {
-		return err
-	}
-	observer.Args = c.Line()
-	settings, err := f.confirm(ctx, c, observer)
+	settings, err := f.confirm(ctx, c, f.CheckDir)
 	if err != nil {
 		return unlessNothingToChange(err)
 	}
@@ -156,10 +149,6 @@ func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
 	return f.withPassword(c, func() error { return f.AdmitThrough(ctx, &settings, c.Out, onInstance) })
 }
 
-func (f *admitFlags) connector(c *command.Call) func(context.Context) (*cluster.Connection, error) {
-	return func(ctx context.Context) (*cluster.Connection, error) { return f.members.Connect(ctx, c.Target) }
-}
-
 // errNothingToChange ends a dry run without a plan.
 var errNothingToChange = errors.New("nothing to change")
 
@@ -170,18 +159,18 @@ func unlessNothingToChange(err error) error {
 	return err
 }
 
-// confirm returns the settings if the application is to be admitted.
-func (f *admitFlags) confirm(ctx context.Context, c *command.Call, observer *relay.Observer) (config.Config, error) {
-	settings, err := f.members.Config(c.Target)
+// confirm returns the settings if the application is to be admitted. check is not part of a dry run.
+func (f *admitFlags) confirm(ctx context.Context, c *command.Call, check func(*access.Grants) error) (config.Config, error) {
+	settings, err := c.MemberConfig()
 	if err = cmp.Or(f.Check(), err); err == nil && c.Stack != nil {
 		err = f.CheckRole(&settings)
 	}
 	if err != nil {
 		return settings, err
 	}
-	grants, err := f.Query(f.connector(c)).Through(ctx, observer)
-	if err == nil && observer != nil && !c.DryRun {
-		err = f.CheckDir(&grants)
+	grants, err := cluster.Ask(ctx, c.Cluster, f.Query(c.Cluster))
+	if err == nil && !c.DryRun {
+		err = check(&grants)
 	}
 	f.user = grants.User
 	enables := f.Enforce && !grants.IsEnforced

@@ -21,7 +21,6 @@ import (
 
 // newAllowCommand decides which IAM roles get certificates.
 func newAllowCommand() *cobra.Command {
-	var members cluster.Flags
 	var user string
 	var remove bool
 	cmd := builder.New(&cobra.Command{
@@ -53,11 +52,10 @@ The command does not prompt, and is safe to repeat.`,
 		if err != nil {
 			return cli.UsageError(cli.WithHint(err, "for example: etcd-appliance allow arn:aws:iam::123456789012:role/app --user app"))
 		}
-		etcd, err := members.Connect(ctx, c.Target)
+		etcd, err := c.Etcd(ctx)
 		if err != nil {
 			return err
 		}
-		defer etcd.Close()
 		if role != "" {
 			return access.Allow(ctx, c.Terminal, etcd, role, user)
 		}
@@ -70,7 +68,7 @@ The command does not prompt, and is safe to repeat.`,
 	cmd.Flags().StringVar(&user, "user", "", "etcd `user` to map the role to")
 	cmd.Flags().BoolVar(&remove, "remove", false, "stop issuing certificates to the role")
 	cli.Public.Set(cmd.Flags(), "user")
-	members.Add(cmd.Flags())
+	cluster.AddMembers(cmd.Flags())
 	return cmd
 }
 

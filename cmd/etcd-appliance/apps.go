@@ -14,7 +14,6 @@ import (
 
 // newAppsCommand shows who uses a cluster.
 func newAppsCommand() *cobra.Command {
-	var members cluster.Flags
 	cmd := builder.New(&cobra.Command{
 		Use:   "apps",
 		Short: "show each application's access, certificate and keys",
@@ -28,11 +27,10 @@ one. It prints no value, and changes nothing.`,
 		Example: `  etcd-appliance apps prod
   etcd-appliance apps prod --json`,
 	}, command.Spec{Needs: command.Members, Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {
-		etcd, err := members.Connect(ctx, c.Target)
+		etcd, err := c.Etcd(ctx)
 		if err != nil {
 			return err
 		}
-		defer etcd.Close()
 		report, err := apps.Read(ctx, etcd)
 		if err != nil {
 			return err
@@ -42,6 +40,6 @@ one. It prints no value, and changes nothing.`,
 		}
 		return report.Write(c.Out, time.Now())
 	})
-	members.Add(cmd.Flags())
+	cluster.AddMembers(cmd.Flags())
 	return cmd
 }

@@ -187,6 +187,64 @@ var uses = []struct {
 	},
 }
 
+const program = "cmd/etcd-appliance"
+
+// oneWay lists what only a few files of the program may use, by the end of an expression.
+var oneWay = []struct {
+	names []string
+	files []string // or their directories
+	why   string
+}{
+	{
+		[]string{"clientv3.New", "etcdv2.New", "etcdv3.New", "etcdclient.New", "clusterview.New", "clusterview.NewClient"},
+		// The last two connect as an application does.
+		[]string{"internal/cluster/clients.go", "internal/instance/ports.go", "internal/access/install.go", "internal/diagnose/drill/client.go"},
+		"a command gets its clients from its Cluster",
+	},
+	{
+		[]string{"relay.Observer", ".Relay", ".Through", "c.Unreachable", "call.Unreachable", "Cluster.Unreachable"},
+		[]string{"internal/cluster", "internal/command", "internal/relay"},
+		"only the Cluster knows whether there is a route: use cluster.Ask",
+	},
+	{
+		[]string{"effects.CheckHealth", "effects.ReadUpgrade", "etcd.Status", "Etcd.Status", ".KnownMembers"}, nil,
+		"only effects/clusterview probes servers",
+	},
+}
+
+func TestArchitecture_CommandsHaveOneWayToTheirCluster(t *testing.T) {
+	eachFile(t, func(pkg, file string, tree *ast.File) {
+		if !covers(program+"/...", pkg) || strings.HasSuffix(file, "_test.go") {
+			return
+		}
+		name := strings.TrimPrefix(path.Join(pkg, filepath.Base(file)), program+"/")
+		for n := range ast.Preorder(tree) {
+			switch n := n.(type) {
+			case *ast.SelectorExpr:
+				checkOneWay(t, name, types.ExprString(n))
+			case *ast.BinaryExpr:
+				if lastName(n.X) == "NotHere" && path.Dir(name) != "internal/command" {
+					t.Errorf("%s: %s: declare the place in the command's Spec", name, types.ExprString(n))
+				}
+			case *ast.TypeSpec:
+				if _, isStruct := n.Type.(*ast.StructType); isStruct && slices.Contains([]string{"View", "Look", "Seen"}, n.Name.Name) {
+					t.Errorf("%s declares %s: add what is missing to clusterview.View", name, n.Name.Name)
+				}
+			}
+		}
+	})
+}
+
+func checkOneWay(t *testing.T, file, expression string) {
+	t.Helper()
+	for _, rule := range oneWay {
+		isNamed := slices.ContainsFunc(rule.names, func(name string) bool { return strings.HasSuffix(expression, name) })
+		if isNamed && !slices.Contains(rule.files, file) && !slices.Contains(rule.files, path.Dir(file)) {
+			t.Errorf("%s uses %s: %s", file, expression, rule.why)
+		}
+	}
+}
+
 func TestArchitecture_UsesNoForbiddenNames(t *testing.T) {
 	eachFile(t, func(pkg, file string, tree *ast.File) {
 		for _, rule := range uses {

@@ -18,7 +18,6 @@ import (
 )
 
 func newArchiveRunCommand() *cobra.Command {
-	var e cluster.EtcdFlags
 	var writer archive.Config
 	cmd := builder.New(&cobra.Command{
 		Use:   "run s3://BUCKET/PREFIX",
@@ -47,16 +46,15 @@ archive ends.`,
 		url := c.Args[0]
 		store := connect.LateArchive(url, settings.ArchiveKey)
 		// Report mistakes in the settings immediately, instead of as repeated warnings.
-		etcd, err := e.Open(whole, c.Target)
+		etcd, err := c.Keyspace(whole)
 		if err != nil {
 			return err
 		}
-		defer etcd.Close()
 		ctx, stop := context.WithCancelCause(whole)
 		defer stop(nil)
 		writer.Etcd, writer.Store, writer.Log = permitted{etcd, stop}, store, cli.NewLogger("auto", "info", c.Err)
 		writer.Log.Info().Msgf("archive: writing %s to %s", etcd, url)
-		writer.Temp = func() (archive.File, error) { return archive.TempFile(e.Dir) }
+		writer.Temp = func() (archive.File, error) { return archive.TempFile(c.SpoolDir()) }
 		if err := cluster.CheckArchive(whole, store); err != nil && !archive.IsOutage(err) {
 			return fmt.Errorf("%s: %w", url, err)
 		}
@@ -67,14 +65,14 @@ archive ends.`,
 	})
 	config.DurationVar(cmd.Flags(), &writer.Interval, "interval", 5*time.Second, "maximum time between uploads")
 	config.DurationVar(cmd.Flags(), &writer.SnapshotInterval, "snapshot-interval", time.Hour, "time between full snapshots")
-	e.Add(cmd.Flags())
+	cluster.AddKeyspace(cmd.Flags())
 	return cmd
 }
 
 // permitted ends archive run if etcd denies what only root may do. The writer would retry forever, and
 // the process would look like a backup.
 type permitted struct {
-	*cluster.Etcd
+	*cluster.Keyspace
 	stop context.CancelCauseFunc
 }
 
@@ -86,16 +84,16 @@ func (p permitted) check(err error) error {
 }
 
 func (p permitted) State(ctx context.Context) (archive.State, error) {
-	state, err := p.Etcd.State(ctx)
+	state, err := p.Keyspace.State(ctx)
 	return state, p.check(err)
 }
 
 func (p permitted) Snapshot(ctx context.Context) (archive.Database, error) {
-	database, err := p.Etcd.Snapshot(ctx)
+	database, err := p.Keyspace.Snapshot(ctx)
 	return database, p.check(err)
 }
 
 func (p permitted) HashKV(ctx context.Context, revision, compact int64) (archive.Hash, error) {
-	hash, err := p.Etcd.HashKV(ctx, revision, compact)
+	hash, err := p.Keyspace.HashKV(ctx, revision, compact)
 	return hash, p.check(err)
 }

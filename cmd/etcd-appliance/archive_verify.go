@@ -19,7 +19,6 @@ import (
 
 // verifyFlags are the flags of archive verify.
 type verifyFlags struct {
-	etcd    cluster.EtcdFlags
 	cluster string
 	repair  bool
 }
@@ -46,7 +45,7 @@ It needs disk space for a copy of the database, and changes nothing without
 	flags := cmd.Flags()
 	cluster.AddClusterID(flags, &f.cluster)
 	flags.BoolVar(&f.repair, "repair", false, "upload a new full snapshot if the archive is damaged, and store the result of the check in the archive")
-	f.etcd.Add(flags)
+	cluster.AddKeyspace(flags)
 	flags.AddFlag(config.Flags(&config.Config{}).Lookup("archive-kms-key"))
 	_ = flags.MarkHidden("archive-kms-key") // for the daemon
 	cmd.MarkFlagsMutuallyExclusive("repair", "cluster-id")
@@ -59,12 +58,11 @@ func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
 		return err
 	}
 	var live archive.Etcd
-	if f.repair || len(c.Args) == 0 || f.etcd.Named(c.Target) {
-		running, err := f.etcd.Open(ctx, c.Target)
+	if f.repair || len(c.Args) == 0 || c.IsElsewhere() {
+		running, err := c.Keyspace(ctx)
 		if err != nil {
 			return err
 		}
-		defer running.Close()
 		if c.Note("%s, and the archive in %s", running, cluster.ArchiveURL(store)); f.repair {
 			return f.verifyAndRepair(ctx, c, store, running.Client)
 		}
@@ -72,7 +70,7 @@ func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
 	} else if plan, err := archive.NewPlan(ctx, store, archive.Target{Cluster: f.cluster}); err == nil { // else Verify returns the error
 		c.Note("cluster %s in %s", plan.Folder, cluster.ArchiveURL(store))
 	}
-	v, err := archive.Verify(ctx, store, f.cluster, f.etcd.Dir, live, ui.Progress(ctx))
+	v, err := archive.Verify(ctx, store, f.cluster, c.SpoolDir(), live, ui.Progress(ctx))
 	if err != nil {
 		return cluster.ExplainArchive(err)
 	}
@@ -83,8 +81,8 @@ func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
 // verifyAndRepair is what the daemons run every few hours.
 func (f *verifyFlags) verifyAndRepair(ctx context.Context, c *command.Call, store archive.Store, client *etcdclient.Client) error {
 	v, err := archive.VerifyAndRepair(ctx, archive.Config{
-		Store: store, Log: cli.NewLogger("auto", "info", c.Err), Temp: func() (archive.File, error) { return archive.TempFile(f.etcd.Dir) },
-	}, client, archive.CompareIn(f.etcd.Dir), ui.Progress(ctx))
+		Store: store, Log: cli.NewLogger("auto", "info", c.Err), Temp: func() (archive.File, error) { return archive.TempFile(c.SpoolDir()) },
+	}, client, archive.CompareIn(c.SpoolDir()), ui.Progress(ctx))
 	if err != nil {
 		return err
 	}

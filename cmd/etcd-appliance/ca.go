@@ -22,7 +22,6 @@ import (
 
 // newCACommand prints the CA certificate that clients need.
 func newCACommand() *cobra.Command {
-	var o cluster.Flags
 	cmd := builder.New(&cobra.Command{
 		Use:   "ca",
 		Short: "print the cluster's CA certificate",
@@ -36,7 +35,7 @@ kms:GetPublicKey.`,
 		Example: "  etcd-appliance ca prod > ca.pem\n" +
 			"  etcd-appliance ca --authority-key alias/etcd-prod --endpoints https://prod.etcd-prod.internal:2379 > ca.pem",
 	}, command.Spec{Prints: command.Data}, func(ctx context.Context, call *command.Call) error {
-		c, err := o.Config(call.Target)
+		c, err := call.MemberConfig()
 		if err != nil {
 			return err
 		}
@@ -44,7 +43,7 @@ kms:GetPublicKey.`,
 		if err != nil {
 			return err
 		}
-		members, err := o.Members(&c)
+		members, err := call.Members()
 		if err != nil {
 			return err
 		}
@@ -60,7 +59,7 @@ kms:GetPublicKey.`,
 		}
 		return cli.WithHint(errors.Join(failed...), "set --endpoints to running members that use --authority-key")
 	})
-	o.Add(cmd.Flags())
+	cluster.AddMembers(cmd.Flags())
 	return cmd
 }
 

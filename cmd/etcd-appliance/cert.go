@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -19,7 +17,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
@@ -29,7 +26,6 @@ import (
 // certificateFlags are the flags of cert.
 type certificateFlags struct {
 	access.Certificate
-	members   cluster.Flags
 	days      int
 	every     time.Duration // between two renewals; 0: the command ends
 	installs  bool
@@ -78,7 +74,7 @@ a password.`,
 	flags.IntVar(&f.days, "days", 90, "`number` of days for which the certificate is valid")
 	cli.NamesCluster.Set(flags, "from")
 	cli.Selects.Set(flags, "owner", "restart", "unit-dir")
-	f.members.Add(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
+	cluster.AddMembers(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
 	flags.Lookup("trusted-ca-file").Usage = "with --from: CA certificate of the cluster, instead of --authority-key"
 	cmd.MarkFlagsMutuallyExclusive("user", "no-user")
 	cmd.MarkFlagsMutuallyExclusive("from", "days")
@@ -100,9 +96,7 @@ func (f *certificateFlags) run(ctx context.Context, call *command.Call) error {
 	}
 	isSignedForApplication := f.From == "" && f.User != grants.Root // a member checks and records what it signs
 	if isSignedForApplication && f.User != "" {
-		admission, failure := ask(ctx, call, &f.members, "--user="+f.User, func(connect connector) relay.Query[access.Admission] {
-			return access.AdmissionOf(f.User, connect)
-		})
+		admission, failure := askIfNamed(ctx, call, access.AdmissionOf(f.User, call.Cluster))
 		if err := f.UseAdmission(call.Out, admission, failure); err != nil {
 			return err
 		}
@@ -114,7 +108,8 @@ func (f *certificateFlags) run(ctx context.Context, call *command.Call) error {
 	case f.every != 0:
 		f.keep(ctx, &c, certificate, cli.NewLogger("auto", "info", call.Err))
 	case isSignedForApplication:
-		access.RemarkOnRecord(call.Out, f.record(ctx, call, f.Record(certificate)))
+		_, failure := askIfNamed(ctx, call, access.Recording(new(f.Record(certificate)), call.Cluster))
+		access.RemarkOnRecord(call.Out, failure)
 	}
 	return nil
 }
@@ -159,37 +154,14 @@ func absolute(path string) string {
 	return cmp.Or(whole, path)
 }
 
-// record stores the expiry of a certificate in its cluster.
-func (f *certificateFlags) record(ctx context.Context, call *command.Call, record issued.Certificate) error {
-	text, _ := json.Marshal(record) // it has no value that can fail
-	_, err := ask(ctx, call, &f.members, "--issued="+base64.StdEncoding.EncodeToString(text), func(connect connector) relay.Query[struct{}] {
-		return access.Recording(&record, connect)
-	})
-	return err
-}
-
-type connector = func(context.Context) (*cluster.Connection, error)
-
-// ask runs a query of the command observe, if this call names a way to the cluster. flag gives an
-// instance the query's argument.
-func ask[T any](ctx context.Context, call *command.Call, members *cluster.Flags, flag string, query func(connector) relay.Query[T]) (result T, err error) {
+// askIfNamed runs a query, if this call names a way to the cluster.
+func askIfNamed[T any](ctx context.Context, call *command.Call, query relay.Query[T]) (none T, err error) {
+	if !call.NamesMembers() {
+		return none, cli.WithHint(errors.New("no member is specified"), "Name the cluster, or add --endpoints.")
+	}
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	c, err := members.Config(call.Target)
-	var observer *relay.Observer
-	switch {
-	case err != nil:
-		return result, err
-	case !members.NamesMembers(&c):
-		return result, cli.WithHint(errors.New("no member is specified"), "Name the cluster, or add --endpoints.")
-	case call.Stack != nil && len(members.Endpoints) == 0 && !call.Stack.HasRoute(ctx, &c):
-		if observer, err = call.Observe(ctx); err != nil {
-			return result, err
-		}
-		observer.Args = append(observer.Args, flag)
-	}
-	connect := func(ctx context.Context) (*cluster.Connection, error) { return members.Connect(ctx, call.Target) }
-	return query(connect).Through(ctx, observer)
+	return cluster.Ask(ctx, call.Cluster, query)
 }
 
 // keep renews the certificate until ctx ends.

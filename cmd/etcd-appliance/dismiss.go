@@ -14,7 +14,6 @@ import (
 // newDismissCommand undoes admit.
 func newDismissCommand() *cobra.Command {
 	var d access.Dismissal
-	var members cluster.Flags
 	cmd := builder.New(&cobra.Command{
 		Use:   "dismiss NAME",
 		Short: "remove an application's user and access",
@@ -38,14 +37,13 @@ authentication, its last certificate works until it expires.`,
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, HasPublicArgs: true,
 	}, func(ctx context.Context, c *command.Call) error {
-		etcd, err := members.Connect(ctx, c.Target)
+		etcd, err := c.Etcd(ctx)
 		if err != nil {
 			return err
 		}
-		defer etcd.Close()
 		return d.Run(ctx, c.Terminal, etcd)
 	})
 	cmd.Flags().BoolVar(&d.KeepsUser, "keep-user", false, "only end the expiry warning, until the user gets another certificate")
-	members.Add(cmd.Flags())
+	cluster.AddMembers(cmd.Flags())
 	return cmd
 }

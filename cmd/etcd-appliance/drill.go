@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/revert"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/drill"
@@ -70,7 +69,7 @@ it. If you interrupt it, a replacement that has started continues.`,
 	})
 	cmd.Flags().BoolVar(&o.TotalLoss, "total-loss", false, "also terminate all instances, and wait for the automatic restore and its alarm; only for a cluster without application keys")
 	config.DurationVar(cmd.Flags(), &o.Patience, "step-timeout", 10*time.Minute, "maximum time to replace one instance")
-	cluster.AddNameserver(cmd.Flags(), &o.Nameserver)
+	cluster.AddNameserver(cmd.Flags())
 	return cmd
 }
 
@@ -99,44 +98,43 @@ func openDrill(ctx context.Context, call *command.Call, o *drill.Options) error 
 		return errors.New("the drill requires a single-region cluster with a hosted zone and an archive")
 	}
 	var errs [6]error // all at once, so that missing permissions are not revealed one by one
-	errs[0] = cluster.NameZone(ctx, &c)
-	o.AWS, errs[1] = awsclient.Settings(ctx)
-	o.Groups, errs[2] = cluster.OpenGroups(ctx, c.Group, nil)
-	o.Archive, errs[3] = call.Archive(ctx, nil)
-	o.TLS, errs[4] = cluster.ClientTLS(ctx, &c)
-	o.Nameserver, errs[5] = cluster.Nameserver(o.Nameserver)
-	if o.Config, o.Out = &c, call.Out; c.LogGroup != "" {
-		o.Survey = look.InCloudWatch(call.Stack, &c)
+	o.AWS, errs[0] = awsclient.Settings(ctx)
+	o.Groups, errs[1] = call.Groups(ctx)
+	o.Archive, errs[2] = call.Archive(ctx, nil)
+	o.TLS, errs[3] = cluster.ClientTLS(ctx, &c)
+	o.Nameserver, errs[4] = call.Nameserver()
+	o.Watcher, errs[5] = call.Watcher(ctx, o.TLS)
+	c, _ = call.Config() // now with the name of the zone
+	o.Config = &c
+	o.Out = call.Out
+	if c.LogGroup != "" {
+		o.Survey = call.Survey
 	}
 	o.Verify = func(ctx context.Context) error {
-		return withMembers(ctx, call, func(etcd *cluster.Etcd) error {
-			_, err := archive.Verify(ctx, o.Archive, "", drillDir, etcd, func(string, int64, int64) {})
+		return withMembers(ctx, call, func(etcd *cluster.Keyspace) error {
+			_, err := archive.Verify(ctx, o.Archive, "", call.SpoolDir(), etcd, func(string, int64, int64) {})
 			return err
 		})
 	}
 	o.Revert = func(ctx context.Context, prefix string, at time.Time) error {
 		r := operation.RevertRequest{Apply: true, At: ui.UTC(at), UntilNow: true}
 		r.Prefixes, r.Target.Time = []string{prefix}, at.Truncate(time.Second)
-		return withMembers(ctx, call, func(etcd *cluster.Etcd) error {
-			return revert.Run(ctx, &ui.Terminal{Out: io.Discard, Err: io.Discard}, etcd, o.Archive, drillDir, r)
+		return withMembers(ctx, call, func(etcd *cluster.Keyspace) error {
+			return revert.Run(ctx, &ui.Terminal{Out: io.Discard, Err: io.Discard}, etcd, o.Archive, call.SpoolDir(), r)
 		})
 	}
 	return errors.Join(errs[:]...)
 }
 
-// drillDir has room for a database, unlike a /tmp in memory.
-const drillDir = "/var/tmp"
-
 // withMembers connects to the current instances of the stack.
-func withMembers(ctx context.Context, c *command.Call, use func(*cluster.Etcd) error) error {
+func withMembers(ctx context.Context, c *command.Call, use func(*cluster.Keyspace) error) error {
 	if err := c.Stack.Refresh(ctx); err != nil {
 		return err
 	}
-	etcd, err := (&cluster.EtcdFlags{Dir: drillDir}).Open(ctx, c.Target)
+	etcd, err := c.Keyspace(ctx)
 	if err != nil {
 		return err
 	}
-	defer etcd.Close()
 	return use(etcd)
 }
 

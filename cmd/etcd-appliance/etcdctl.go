@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access/etcdctl"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/files"
@@ -86,14 +85,13 @@ func (e *etcdctlCall) run(ctx context.Context, c *command.Call) error {
 		}
 		c.In = nil
 	}
-	var members cluster.Flags
-	settings, err := members.Config(c.Target)
+	settings, err := c.MemberConfig()
 	if err != nil {
 		return err
 	}
 	endpoints := e.line.Endpoints()
 	if len(endpoints) == 0 {
-		if endpoints, err = members.Members(&settings); err != nil {
+		if endpoints, err = c.Members(); err != nil {
 			return err
 		}
 	} else if c.Name == "" { // they need not be this host's cluster
@@ -113,8 +111,7 @@ func (e *etcdctlCall) send(ctx context.Context, c *command.Call) error {
 	if e.wrong != nil {
 		return e.wrong
 	}
-	var members cluster.Flags
-	settings, err := members.Config(c.Target)
+	settings, err := c.MemberConfig()
 	if err != nil {
 		return err
 	}
@@ -137,7 +134,7 @@ func (e *etcdctlCall) send(ctx context.Context, c *command.Call) error {
 	}
 	// An instance connects to its own member, and a machine with a route to all of them.
 	if e.line.NeedsEachMember() && c.Flag("instance") == "" {
-		all, err := members.Members(&settings)
+		all, err := c.Members()
 		if err != nil {
 			return err
 		}

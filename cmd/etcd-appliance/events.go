@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -43,7 +42,7 @@ events of one instance.`,
 		if err != nil {
 			return err
 		}
-		list, source, err := readEvents(ctx, c.Stack, &settings, since.Time)
+		list, source, err := readEvents(ctx, c.Cluster, settings.LogGroup, since.Time)
 		if err != nil {
 			return err
 		}
@@ -56,12 +55,12 @@ events of one instance.`,
 }
 
 // readEvents also returns where the events are from, and how current that is.
-func readEvents(ctx context.Context, stack *cluster.Stack, c *config.Config, since time.Time) (list []events.Event, source string, err error) {
-	if list, source, err = storedEvents(ctx, c, since); err == nil || stack != nil {
-		return list, source, look.ExplainLog(stack, err)
+func readEvents(ctx context.Context, c *cluster.Cluster, logGroup string, since time.Time) (list []events.Event, source string, err error) {
+	if list, source, err = storedEvents(ctx, c, logGroup, since); err == nil || c.Stack != nil {
+		return list, source, c.ExplainLog(err)
 	}
-	here, silent := cluster.AskDaemon(ctx, c)
-	if silent != nil && c.LogGroup == "" {
+	here, silent := c.Daemon(ctx)
+	if silent != nil && logGroup == "" {
 		return nil, "", cli.WithHint(errors.New("no cluster specified, and no daemon responds on this machine"), "specify the cluster with --stack")
 	}
 	if silent != nil {
@@ -79,16 +78,16 @@ func omitted(list []events.Event, why string, limit int) string {
 	return fmt.Sprintf("\nwarning: events before %s UTC may be omitted: %s %d", ui.UTC(list[0].Time), why, limit)
 }
 
-func storedEvents(ctx context.Context, c *config.Config, since time.Time) (list []events.Event, source string, err error) {
+func storedEvents(ctx context.Context, c *cluster.Cluster, logGroup string, since time.Time) (list []events.Event, source string, err error) {
 	var isCut bool
-	group, err := look.OpenLog(ctx, c)
+	group, err := c.Log(ctx)
 	if err == nil {
 		list, isCut, err = group.LastEvents(ctx, since, mostEvents)
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	source = c.LogGroup
+	source = logGroup
 	if sent, err := group.Statuses(ctx); err == nil { // there is none after a failed installation
 		source += "; a daemon last wrote to it " + ui.Ago(sent[len(sent)-1].At)
 	}

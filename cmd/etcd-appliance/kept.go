@@ -54,7 +54,7 @@ kept delete.`,
 type keptData struct {
 	dataDir, location string
 
-	target *cluster.Target
+	target *cluster.Cluster
 	daemon config.Config
 	dir    *datadir.Dir
 	store  *archive.Bucket // nil: there is no archive
@@ -134,7 +134,7 @@ func (k *keptData) findAny(ctx context.Context, text string) (keptItem, error) {
 
 // needsKept is [command.Spec.When] for a command whose argument names kept data.
 func (k *keptData) needsKept(c *command.Call, _ *command.Spec) {
-	if k.target = c.Target; len(c.Args) > 0 {
+	if k.target = c.Cluster; len(c.Args) > 0 {
 		c.Needs.Kept = c.Args[0]
 	}
 }
@@ -270,14 +270,7 @@ func (k *keptData) deleteStaged(ctx context.Context, out io.Writer, dir string) 
 
 // readClaim returns the claim of this instance's cluster; the zero value if there is none.
 func (k *keptData) readClaim(ctx context.Context) (none states.ClaimRecord, err error) {
-	name := k.daemon.ClusterName
-	if name == "" { // the daemon derives it from its group
-		here, err := cluster.AskDaemon(ctx, &k.daemon)
-		if name = here.Cluster; name == "" {
-			return none, errors.Join(errors.New("the daemon does not name its cluster"), err)
-		}
-	}
-	store, err := connect.Claim(&k.daemon, name)
+	store, err := k.target.Claim(ctx)
 	if err != nil {
 		return none, err
 	}

@@ -27,15 +27,14 @@ import (
 // keptDiff shows what kept data has and the cluster lacks.
 type keptDiff struct {
 	*keptData
-	etcd  cluster.EtcdFlags
 	json  bool
 	limit int
 
 	out         io.Writer
-	cluster     *cluster.Etcd   // nil until it is needed
-	found       int             // writes
-	differing   int             // other differences
-	differences strings.Builder // their lines, which follow the writes
+	cluster     *cluster.Keyspace // nil until it is needed
+	found       int               // writes
+	differing   int               // other differences
+	differences strings.Builder   // their lines, which follow the writes
 }
 
 func newKeptDiffCommand(k *keptData, inherited *pflag.FlagSet) *cobra.Command {
@@ -71,7 +70,7 @@ summary.`,
 		return d.run(ctx, c.Args[0])
 	})
 	cmd.Flags().AddFlagSet(inherited) // the connection uses the same --data-dir
-	d.etcd.Add(cmd.Flags())
+	cluster.AddKeyspace(cmd.Flags())
 	cmd.Flags().IntVar(&d.limit, "limit", 100, "maximum `number` of keys to show; -1 for all (default: 100, or all with --json)")
 	return cmd
 }
@@ -79,15 +78,12 @@ summary.`,
 func (d *keptDiff) run(ctx context.Context, name string) error {
 	c := &kept.Comparison{Found: d.print, Connect: func() (_ archive.Past, err error) {
 		if d.cluster == nil {
-			d.etcd.NoLocal = true // the result decides whether data is deleted
-			d.cluster, err = d.etcd.Open(ctx, d.target)
+			d.target.NoLocal = true // the result decides whether data is deleted
+			d.cluster, err = d.target.Keyspace(ctx)
 		}
 		return d.cluster, err
 	}}
 	finding, err := d.compare(ctx, c, name)
-	if d.cluster != nil {
-		d.cluster.Close()
-	}
 	switch {
 	case err != nil:
 		return err
@@ -128,13 +124,13 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 		return f, cluster.ExplainArchive(err)
 	}
 	defer object.Close()
-	dir, remove, err := datadir.Scratch(d.etcd.Dir)
+	dir, remove, err := datadir.Scratch(d.target.SpoolDir())
 	if err != nil {
 		return f, err
 	}
 	defer remove()
 	if err := kept.Unpack(object, dir); err != nil {
-		return f, fmt.Errorf("unpack the copy in %s: %w", d.etcd.Dir, err)
+		return f, fmt.Errorf("unpack the copy in %s: %w", d.target.SpoolDir(), err)
 	}
 	return c.Directory(ctx, dir)
 }
@@ -142,9 +138,9 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 // compareFolder compares the end of a history in the archive, or in that of --restore-from: the
 // notice of what a first cluster lacks is in its own archive, and the history is in the other.
 func (d *keptDiff) compareFolder(ctx context.Context, c *kept.Comparison, folder string) (archive.Finding, error) {
-	f, err := c.Folder(ctx, d.store, folder, d.etcd.Dir)
+	f, err := c.Folder(ctx, d.store, folder, d.target.SpoolDir())
 	if daemon, failed := d.target.Config(); errors.Is(err, archive.ErrEmpty) && failed == nil && daemon.RestoresFirst() {
-		f, err = c.Folder(ctx, connect.LateArchive(daemon.RestoreFrom, ""), folder, d.etcd.Dir)
+		f, err = c.Folder(ctx, connect.LateArchive(daemon.RestoreFrom, ""), folder, d.target.SpoolDir())
 	}
 	if errors.Is(err, archive.ErrEmpty) {
 		return archive.Finding{Unknown: "this archive has none of its objects"}, nil

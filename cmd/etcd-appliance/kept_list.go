@@ -37,7 +37,7 @@ writes that the cluster lacks. The command reads the archive, and queries each
 instance through Systems Manager.`,
 		Example: "  etcd-appliance kept list prod",
 	}, command.Spec{Credentials: command.Instance, Lists: true, HasNoData: true}, func(ctx context.Context, c *command.Call) error {
-		k.target = c.Target
+		k.target = c.Cluster
 		items, err := k.list(ctx)
 		list := []listedData{}
 		for _, item := range items {

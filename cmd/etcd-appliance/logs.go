@@ -10,7 +10,6 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/logs"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -93,7 +92,7 @@ func (f *logsFlags) run(ctx context.Context, c *command.Call) error {
 	case f.journal:
 		return f.printMachines(ctx, c, f.Instances)
 	}
-	group, err := look.OpenLog(ctx, &settings)
+	group, err := c.Log(ctx)
 	if err != nil {
 		return err
 	}

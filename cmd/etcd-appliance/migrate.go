@@ -78,24 +78,23 @@ behind.`,
 }
 
 func newMigrationCommand(run func(*operation.Migrate, context.Context) (operation.Outcome, error), spec command.Spec, cmd *cobra.Command) *cobra.Command {
-	var o cluster.Flags
 	var m operation.Migrate
 	var ca cluster.ExistingCA
 	name := cmd.Use
 	spec.Changes, cmd.Example = command.AfterPrompt, "  etcd-appliance migrate "+name+" prod"
 	builder.New(cmd, spec, func(ctx context.Context, call *command.Call) error {
-		c, err := o.Config(call.Target)
+		c, err := call.MemberConfig()
 		if err != nil {
 			return err
 		}
-		ports := migrate.Command{Config: &c, Flags: &o, CA: &ca, NeedsGroup: name != "leave", Terminal: call.Terminal}
+		ports := migrate.Command{Config: &c, Cluster: call.Cluster, CA: &ca, NeedsGroup: name != "leave", Terminal: call.Terminal}
 		outcome, err := ports.Run(ctx, m, run)
 		if outcome.Declined {
 			return ui.ErrCanceled
 		}
 		return err
 	})
-	o.Add(cmd.Flags(), migrate.JoinUsage, config.Usage{"group", "Auto Scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
+	cluster.AddMembers(cmd.Flags(), migrate.JoinUsage, config.Usage{"group", "Auto Scaling group (default: this instance's)"}, config.Usage{"archive", "the group's archive"})
 	if name != "commit" {
 		cmd.Flags().DurationVar(&m.Observe, "observe", 10*time.Second, "how long to count the requests of clients")
 		cmd.Flags().BoolVar(&m.Force, "force", false, "continue even if clients still use the members to be removed")

@@ -26,7 +26,6 @@ import (
 )
 
 func newMigrateTrustCommand() *cobra.Command {
-	var o cluster.Flags
 	var ca cluster.ExistingCA
 	cmd := builder.New(&cobra.Command{
 		Use:   "trust --ca-cert FILE --ca-key FILE",
@@ -41,7 +40,7 @@ group's CA key and write to its archive. The old CA's private key does not leave
 this machine.`,
 		Example: "  etcd-appliance migrate trust prod --ca-cert ca.crt --ca-key ca.key",
 	}, command.Spec{Changes: command.NoPrompt}, func(ctx context.Context, call *command.Call) error {
-		c, key, err := openCAKey(ctx, call, &o)
+		c, key, err := openCAKey(ctx, call)
 		if err != nil {
 			return err
 		}
@@ -52,7 +51,7 @@ this machine.`,
 		if err != nil {
 			return err
 		}
-		checks, err := migrate.Check(ctx, call.Stack, &c, &ca)
+		checks, err := migrate.Check(ctx, call.Cluster, &c, &ca)
 		if err != nil {
 			return err
 		}
@@ -68,14 +67,14 @@ this machine.`,
 		fmt.Fprintln(call.Out, "The instances now join. Some wait, so that the old members keep a quorum of their own. Follow them with etcd-appliance status --watch")
 		return nil
 	})
-	o.Add(cmd.Flags(), migrate.JoinUsage, migrate.PeerPortUsage, config.Usage{"archive", "the group's archive"})
+	cluster.AddMembers(cmd.Flags(), migrate.JoinUsage, migrate.PeerPortUsage, config.Usage{"archive", "the group's archive"})
 	ca.Add(cmd.Flags())
 	return cmd
 }
 
 // openCAKey returns the settings, with the cluster name that is part of the CAs' names, and the key.
-func openCAKey(ctx context.Context, call *command.Call, o *cluster.Flags) (config.Config, *authority.Key, error) {
-	c, err := o.Config(call.Target)
+func openCAKey(ctx context.Context, call *command.Call) (config.Config, *authority.Key, error) {
+	c, err := call.MemberConfig()
 	if c.ClusterName = cmp.Or(c.ClusterName, c.Group); err == nil && c.ClusterName == "" {
 		err = cli.WithHint(errors.New("no cluster is given"), "name it with --stack, or with --cluster-name and --authority-key")
 	}
@@ -104,7 +103,6 @@ func crossSign(key *authority.Key, name string, ca *cluster.ExistingCA) (authori
 const externalLife = 365 * 24 * time.Hour
 
 func newMigrateCertCommand() *cobra.Command {
-	var o cluster.Flags
 	var dir string
 	cmd := builder.New(&cobra.Command{
 		Use:   "cert HOST...",
@@ -123,7 +121,7 @@ full access to the cluster.`,
 		if err != nil {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("the command line %w", err), cli.HintOf(err)))
 		}
-		c, key, err := openCAKey(ctx, call, &o)
+		c, key, err := openCAKey(ctx, call)
 		if err != nil {
 			return err
 		}
@@ -144,7 +142,7 @@ ETCD_PEER_CLIENT_CERT_AUTH=true
 `, cli.Quote(dir))
 		return nil
 	})
-	o.Add(cmd.Flags())
+	cluster.AddMembers(cmd.Flags())
 	cmd.Flags().StringVar(&dir, "dir", ".", "`directory` for the files")
 	return cmd
 }

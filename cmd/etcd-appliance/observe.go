@@ -9,18 +9,17 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 )
 
-// newObserveCommand is the instance's side of [command.Call.Observe].
+// newObserveCommand responds to the queries that several commands have.
 func newObserveCommand() *cobra.Command {
 	var record []byte
 	var user string
 	cmd := builder.New(&cobra.Command{
-		Use: "observe", Short: "print the result of a query for another machine", Hidden: true,
+		Use: cluster.Observe, Short: "print the result of a query for another machine", Hidden: true,
 	}, command.Spec{Credentials: command.Observer, Prints: command.Data, Endless: true}, func(ctx context.Context, c *command.Call) error {
 		var certificate issued.Certificate
 		if record != nil {
@@ -28,11 +27,8 @@ func newObserveCommand() *cobra.Command {
 				return fmt.Errorf("flag --issued: %w", err)
 			}
 		}
-		connect := func(ctx context.Context) (*cluster.Connection, error) {
-			return new(cluster.Flags).Connect(ctx, c.Target)
-		}
-		return relay.Respond(ctx, c.Out, c.Query, look.Survey(c.Target), look.Now(c.Target), access.Recording(&certificate, connect),
-			access.AdmissionOf(user, connect))
+		return relay.Respond(ctx, c.Out, c.Query, c.SurveyQuery(), c.PositionQuery(),
+			access.Recording(&certificate, c.Cluster), access.AdmissionOf(user, c.Cluster))
 	})
 	cmd.Flags().BytesBase64Var(&record, "issued", nil, "the certificate for the query issued, as JSON")
 	cmd.Flags().StringVar(&user, "user", "", "the application for the query user")

@@ -9,11 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/replace"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -44,19 +41,17 @@ lists the instance IDs.`,
 		},
 		ValidArgsFunction: command.CompleteInstances,
 	}, command.Spec{Changes: command.AfterPrompt, IsArgument: states.IsInstanceID, HasPublicArgs: true, HasNoData: true}, func(ctx context.Context, c *command.Call) error {
-		settings, err := c.GroupConfig(ctx)
+		groups, err := c.Groups(ctx)
 		if err != nil {
 			return err
 		}
-		groups, err := cluster.OpenGroups(ctx, settings.Group, nil)
+		source, err := c.LiveSource(ctx, c.Args[0])
 		if err != nil {
 			return err
 		}
+		r.Survey = source.Survey
 		r.Terminal, r.Instance, r.Terminate = c.Terminal, c.Args[0], groups.Terminate
 		r.Describe = func(ctx context.Context) (replace.Group, error) { return describeGroup(ctx, groups) }
-		if r.Survey, err = viewFor(ctx, c, &settings, r.Instance); err != nil {
-			return err
-		}
 		return r.Run(ctx)
 	})
 	cmd.Flags().BoolVar(&r.Force, "force", false, "terminate the instance even if the cluster may lose its quorum or writes")
@@ -74,27 +69,4 @@ func describeGroup(ctx context.Context, groups cluster.Groups) (replace.Group, e
 		g.Lifecycle[aws.ToString(in.InstanceId)] = string(in.LifecycleState)
 	}
 	return g, nil
-}
-
-// viewFor prefers another instance to the one that is replaced, which may be cut off. But that one
-// may also be the last that responds.
-func viewFor(ctx context.Context, c *command.Call, settings *config.Config, id string) (func(context.Context) (*status.Survey, error), error) {
-	source, err := look.Source(ctx, settings)
-	if err != nil {
-		return nil, err
-	}
-	others, err := c.Observe(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	observers := []*relay.Observer{others}
-	if others != nil {
-		itself := *others
-		itself.Instances = func(context.Context) ([]string, error) { return []string{id}, nil }
-		observers = append(observers, &itself)
-	}
-	for _, o := range observers {
-		source.Live = append(source.Live, func(ctx context.Context) (*status.Survey, error) { return look.Survey(c.Target).Through(ctx, o) })
-	}
-	return source.Survey, nil
 }

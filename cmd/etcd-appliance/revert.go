@@ -17,7 +17,6 @@ import (
 )
 
 func newRevertCommand() *cobra.Command {
-	var e cluster.EtcdFlags
 	var r operation.RevertRequest
 	var at, until ui.PastTime
 	cmd := builder.New(&cobra.Command{
@@ -79,11 +78,10 @@ finished revert with a relative time, such as --at 10m, starts a new revert.`,
 		if err != nil {
 			return err
 		}
-		etcd, err := e.Open(ctx, c.Target)
+		etcd, err := c.Keyspace(ctx)
 		if err != nil {
 			return err
 		}
-		defer etcd.Close()
 		c.Note("%s, and the archive in %s", etcd, cluster.ArchiveURL(store))
 		r.Target.Time, r.At, r.Apply = at.Time, at.String(), r.Apply && !c.DryRun
 		r.UntilText = until.String()
@@ -91,7 +89,7 @@ finished revert with a relative time, such as --at 10m, starts a new revert.`,
 		if !r.UntilNow {
 			r.Until = until.Time
 		}
-		return revert.Run(ctx, c.Terminal, etcd, store, e.Dir, r)
+		return revert.Run(ctx, c.Terminal, etcd, store, c.SpoolDir(), r)
 	})
 	flags := cmd.Flags()
 	flags.Var((*ui.Repeated)(&r.Prefixes), "prefix", "revert the keys with this `prefix`; repeatable")
@@ -108,7 +106,7 @@ finished revert with a relative time, such as --at 10m, starts a new revert.`,
 	flags.BoolVar(&r.Again, "again", false, "start a new revert, instead of resuming an earlier run of the same command")
 	cluster.AddClusterID(flags, &r.Target.Cluster)
 	cli.Public.Set(flags, "at", "until", "revision", "keep-after")
-	e.Add(flags)
+	cluster.AddKeyspace(flags)
 	cmd.MarkFlagsMutuallyExclusive("at", "revision")
 	return cmd
 }

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -14,20 +12,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/roll"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
-	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -35,8 +27,6 @@ import (
 type rollFlags struct {
 	to              states.MinorVersion
 	replace, cancel bool
-	nameserver      string
-	also            []string // groups in other regions, as region=name
 	stepTimeout     time.Duration
 }
 
@@ -87,7 +77,7 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 	config.AddSetting(flags, "to", &f.to, "", config.Optional(config.ParseMinor)).Usage = "minor `version` to upgrade to, such as 3.7"
 	flags.BoolVar(&f.replace, "replace", false, "replace the instances instead of upgrading in place")
 	cli.Public.Set(flags, "to")
-	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
+	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout)
 	cluster.AddConnection(flags, []config.Usage{
 		{"group", "Auto Scaling group name (default: this instance's)"},
 		{"hosted-zone", "name of the hosted zone with the cluster's DNS records"},
@@ -95,85 +85,54 @@ func (f *rollFlags) addFlags(flags *pflag.FlagSet) {
 		{"peer-port", "etcd peer port"},
 		{"address", "address that the members use: private or public"},
 	}...)
-	cluster.AddNameserver(flags, &f.nameserver)
+	cluster.AddNameserver(flags)
 }
 
-// rolledCluster returns the settings that identify the cluster.
-func rolledCluster(ctx context.Context, t *cluster.Target) (config.Config, error) {
-	c, err := t.GroupConfig(ctx)
+// open returns the groups, and a roll that reaches them.
+func (f *rollFlags) open(ctx context.Context, call *command.Call) (cluster.Groups, roll.Options, error) {
+	o := roll.Options{
+		To: f.to, Replace: f.replace, StepTimeout: f.stepTimeout, Pause: 500 * time.Millisecond,
+		Daemons: call.Daemons, Show: roll.Lines(call.Out), Say: func(line string) { fmt.Fprintln(call.Out, cli.Printable(line)) },
+	}
+	groups, err := call.Groups(ctx)
 	if err != nil {
-		return c, err
+		return nil, o, err
 	}
-	if err = cluster.NameZone(ctx, &c); err == nil && c.HostedZone == "" && c.Bucket == "" {
-		err = cli.WithHint(errors.New("no hosted zone or bucket specified"), "specify the one that holds the cluster's claim with --hosted-zone or --bucket")
+	c, _ := call.Config() // Groups has returned its error
+	if c.HostedZone == "" && c.Bucket == "" {
+		return nil, o, cli.UsageError(cli.WithHint(errors.New("no hosted zone or bucket specified"),
+			"specify the one that holds the cluster's claim with --hosted-zone or --bucket"))
 	}
-	if err != nil {
-		return c, cli.UsageError(err)
+	if o.Look, err = call.Servers(ctx); err != nil {
+		return nil, o, cli.UsageError(err)
 	}
-	return c, nil
-}
-
-// connect lets a roll reach the members from this machine, until the caller calls end.
-func (f *rollFlags) connect(ctx context.Context, c *config.Config, groups cluster.Groups, o *roll.Options, out io.Writer) (end func(), err error) {
-	nameserver, err := cluster.Nameserver(f.nameserver)
-	if err != nil && c.HostedZone != "" {
-		return nil, cli.WithHint(err, "specify one with --nameserver")
-	}
-	tls, err := cluster.MembersTLS(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	watcher := clusterview.New(clusterview.Target{
-		Groups: groups.Views(), DNS: nameserver, Cluster: cmp.Or(c.ClusterName, c.Group), Zone: c.HostedZone,
-		Bucket: c.Bucket, S3: &awsclient.Clients{}, TLS: tls, V2: true,
-		ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress,
-	})
-	etcd, closeEtcd := connect.Etcd(tlsfiles.Fixed(tls))
-	o.Look, o.Locks = watcher.Look, locksOf(etcd)
+	o.Terminate = groups.Terminate
 	o.Want = func(ctx context.Context, minor states.MinorVersion) error {
 		if err := groups.Tag(ctx, map[string]string{effects.VersionTag: minor.String()}); err != nil {
 			return err
 		}
-		v3 := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)}) // the v2 API has one key for all locks
-		defer v3.Close()
-		cluster.WarnUnannounced(out, cluster.AnnounceTags(ctx, v3, groups.Members(ctx, c, tls != nil)))
+		identity, err := cluster.MembersTLS(ctx, &c)
+		if err == nil {
+			etcd := call.DialGroups(ctx, groups, identity) // not the v2 API, which has one key for all locks
+			err = cluster.AnnounceTags(ctx, etcd, etcd.Endpoints)
+		}
+		cluster.WarnUnannounced(call.Out, err)
 		return nil
 	}
-	return func() { closeEtcd(); watcher.Close() }, nil
+	return groups, o, nil
 }
 
 func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
-	c, err := rolledCluster(ctx, call.Target)
+	groups, o, err := f.open(ctx, call)
 	if err != nil {
 		return err
 	}
 	if to := call.Flag("to"); strings.Count(to, ".") > 1 {
 		call.Note("warning: --to %s means %s, with the patch that is installed", to, f.to)
 	}
-	out := call.Out
-	groups, err := cluster.OpenGroups(ctx, c.Group, f.also)
-	if err != nil {
-		return err
-	}
-	o := roll.Options{
-		To: f.to, Replace: f.replace, StepTimeout: f.stepTimeout, Pause: 500 * time.Millisecond,
-		Observer: call.Observer, Show: roll.Lines(out), Terminate: groups.Terminate,
-		Daemons: rollout.Daemons(&c, groups, call.Observer == nil), Say: func(line string) { fmt.Fprintln(out, cli.Printable(line)) },
-	}
-	if call.Observer == nil {
-		end, err := f.connect(ctx, &c, groups, &o, out)
-		if err != nil {
-			return cli.UsageError(err)
-		}
-		defer end()
-	}
-	if call.Observer != nil && c.LogGroup == "" {
-		if o.Daemons, err = daemonsThroughInstance(ctx, call); err != nil {
-			return err
-		}
-	}
+	out, group := call.Out, groups[0].Name
 	if call.Query != "" {
-		return roll.Respond(ctx, &o, out, call.Query)
+		return relay.Respond(ctx, out, call.Query, o.Look.Query())
 	}
 	if f.cancel {
 		tagged, err := groups.TagValues(ctx, effects.VersionTag)
@@ -182,7 +141,7 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 		}
 		running, err := roll.TakeBack(ctx, o, call.Terminal, tagged)
 		if err == nil && !call.DryRun {
-			fmt.Fprintf(out, "The group %s stays at etcd %s.\n", c.Group, running)
+			fmt.Fprintf(out, "The group %s stays at etcd %s.\n", group, running)
 		}
 		return err
 	}
@@ -194,11 +153,11 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 		case unknown != nil:
 			call.Show("Unchecked", "%v", unknown)
 		case !changes:
-			call.Say(fmt.Sprintf("Nothing to change: every instance of %s runs etcd %s.", c.Group, f.to))
+			call.Say(fmt.Sprintf("Nothing to change: every instance of %s runs etcd %s.", group, f.to))
 			return nil
 		}
 	}
-	if plan := f.plan(c.Group); call.StopsAt("Upgrades", plan) || !call.Confirm(ctx, "Upgrade "+plan+"?") {
+	if plan := f.plan(group); call.StopsAt("Upgrades", plan) || !call.Confirm(ctx, "Upgrade "+plan+"?") {
 		return ui.ErrCanceled
 	}
 	if ui.IsTerminal(out) {
@@ -212,28 +171,13 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 		return cli.WithHint(errors.New("interrupted: the daemons finish the step that they have started"), "to continue, run the same command again")
 	case err != nil:
 		var urls []string
-		if call.Observer == nil {
-			for _, i := range o.Look(ctx).InService() {
-				urls = append(urls, i.Etcd.URL)
-			}
+		for _, i := range o.Look(ctx).InService() {
+			urls = append(urls, i.Etcd.URL)
 		}
 		return cli.WithHint(fmt.Errorf("the roll stopped: %w", err), cluster.AccessHint(ctx, err, "fix the problem, then run the same command again to continue", urls...))
 	}
-	fmt.Fprintf(out, "Every instance of %s runs etcd %s, and the cluster is healthy. The upgrade took %s.\n", c.Group, f.to, time.Since(begun).Round(time.Second))
+	fmt.Fprintf(out, "Every instance of %s runs etcd %s, and the cluster is healthy. The upgrade took %s.\n", group, f.to, time.Since(begun).Round(time.Second))
 	return nil
-}
-
-// daemonsThroughInstance reads the statuses as replace does, for a cluster without CloudWatch.
-func daemonsThroughInstance(ctx context.Context, call *command.Call) (func(context.Context) []status.Status, error) {
-	observer, err := call.Observe(ctx)
-	return func(ctx context.Context) (list []status.Status) {
-		if v, err := look.Survey(call.Target).Through(ctx, observer); err == nil {
-			for _, s := range v.Statuses() {
-				list = append(list, *s)
-			}
-		}
-		return list
-	}, err
 }
 
 // plan says what a roll does, because it restarts servers or terminates instances.
@@ -272,13 +216,4 @@ func (f *rollFlags) check(ctx context.Context, call *command.Call, groups cluste
 		return nil
 	}
 	return roll.CheckInstalled(ctx, o, func(what string) { call.Show("Unchecked", "%s", what) })
-}
-
-// locksOf returns a function that reads the upgrade lock and the halt of an upgrade.
-func locksOf(etcd effects.Etcd) func(context.Context, []string) (lock, halt states.UpgradeLock, err error) {
-	return func(ctx context.Context, endpoints []string) (lock, halt states.UpgradeLock, err error) {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-		defer cancel()
-		return effects.ReadUpgrade(ctx, etcd, endpoints)
-	}
 }

@@ -10,23 +10,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/slow"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // newSlowCommand says why a cluster is slow.
 func newSlowCommand() *cobra.Command {
-	var o cluster.Flags
 	measure := 10 * time.Second
 	cmd := builder.New(&cobra.Command{
 		Use:   "slow",
@@ -45,45 +40,38 @@ Run it while the cluster is slow. It changes nothing.`,
 		if measure < time.Second {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("--for %s is too short", measure), "measure for at least 1s"))
 		}
-		to, err := o.Connect(ctx, c.Target)
+		etcd, err := c.Etcd(ctx)
 		if err != nil {
 			return err
 		}
-		defer to.Close()
-		tls, endpoints := to.TLS, to.Endpoints
-		etcd, closeEtcd := connect.Etcd(tlsfiles.Fixed(tls))
-		defer closeEtcd()
-		list, err := etcd.Members(ctx, endpoints)
-		if err != nil {
-			return cli.WithHint(fmt.Errorf("read the member list: %w", err), cluster.AccessHint(ctx, err, "specify a running member with --endpoints", endpoints...))
+		v := clusterview.List(ctx, etcd.Any, etcd.Endpoints)
+		if v.ListErr != nil {
+			hint := cluster.AccessHint(ctx, v.ListErr, "specify a running member with --endpoints", etcd.Endpoints...)
+			return cli.WithHint(fmt.Errorf("read the member list: %w", v.ListErr), hint)
 		}
-		leader := uint64(0)
-		for _, m := range list.Members {
-			if s, err := etcd.Status(ctx, m.ClientURL); err == nil && s.Leader != 0 {
-				leader = s.Leader
-				break
-			}
+		var leader uint64
+		for i := range v.Servers {
+			leader = cmp.Or(leader, v.Servers[i].Status.Leader)
 		}
-		fmt.Fprintf(c.Err, "measuring the %d members for %s\n", len(list.Members), measure)
+		list := v.Members()
+		fmt.Fprintf(c.Err, "measuring the %d members for %s\n", len(list), measure)
 		ui.WaitsFor(ctx, "the end of the measurement")
-		metrics := etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(tls), Attempt: 3 * time.Second})
-		defer metrics.Close()
-		members, host := measureAll(ctx, metrics.Metrics, list.Members, leader, measure)
+		members, host := measureAll(ctx, etcd.Web.Metrics, list, leader, measure)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if slices.ContainsFunc(members, func(m slow.Member) bool { return len(m.Clients) > 0 }) {
 			// A cluster that is too slow for this read is the one that needs the result.
-			certificates, err := (&issued.Records{Etcd: to, Endpoints: endpoints}).List(ctx)
+			certificates, err := etcd.Certificates().List(ctx)
 			if err != nil {
 				c.Note("cannot name the applications of the clients: %v", err)
 			}
-			slow.NameClients(members, list.Members, certificates)
+			slow.NameClients(members, list, certificates)
 		}
 		_, err = fmt.Fprint(c.Out, slow.Text(members, host))
 		return err
 	})
-	o.Add(cmd.Flags())
+	cluster.AddMembers(cmd.Flags())
 	config.DurationVar(cmd.Flags(), &measure, "for", measure, "how long to measure")
 	return cmd
 }

@@ -135,8 +135,8 @@ If you interrupt the command, run it again to resume.`,
 		if r.Stream, err = snapshot.OpenStream(ctx, c); err != nil {
 			return err
 		}
-		r.Version, r.Terminal = c.Version(), c.Terminal
-		return c.End(r.RestoreHere(ctx, c.Target, request, c.Args))
+		r.Open(c)
+		return c.End(r.RestoreHere(ctx, request, c.Args))
 	})
 	cmd.Flags().BoolVar(&request.Again, "again", false, "restore even if the cluster was already restored from the same file")
 	r.AddFlags(cmd.Flags())

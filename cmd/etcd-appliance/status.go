@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -55,18 +54,10 @@ a change such as an update is in progress, or if the status cannot be read.`,
 		if live {
 			return askAlive(ctx, &settings)
 		}
-		survey := look.InCloudWatch(c.Stack, &settings)
-		if c.Stack == nil {
-			var end func()
-			if survey, end, err = look.OfDaemon(ctx, &settings); err != nil {
-				return err
-			}
-			defer end()
-		}
 		if watch {
-			return watchStatus(ctx, c, survey)
+			return watchStatus(ctx, c)
 		}
-		return showStatus(ctx, c, survey)
+		return showStatus(ctx, c)
 	})
 	flags := cmd.Flags()
 	flags.BoolVar(&watch, "watch", false, "refresh every 2 s until Ctrl-C")
@@ -106,8 +97,8 @@ func askAlive(ctx context.Context, c *config.Config) error {
 
 var errNotHealthy = errors.New("the cluster is not healthy")
 
-func showStatus(ctx context.Context, c *command.Call, survey look.Surveyor) error {
-	v, err := survey(ctx)
+func showStatus(ctx context.Context, c *command.Call) error {
+	v, err := c.Survey(ctx)
 	if err != nil {
 		return err
 	}
@@ -136,7 +127,7 @@ func printStatus(c *command.Call, v *status.Survey) error {
 }
 
 // watchStatus refreshes the status until Ctrl-C, and then returns nil. It also continues while the daemon does not respond.
-func watchStatus(ctx context.Context, c *command.Call, survey look.Surveyor) error {
+func watchStatus(ctx context.Context, c *command.Call) error {
 	clear := ""
 	if !c.JSON && ui.IsTerminal(c.Out) {
 		clear = "\x1b[H\x1b[2J"
@@ -144,11 +135,12 @@ func watchStatus(ctx context.Context, c *command.Call, survey look.Surveyor) err
 	ticks := time.NewTicker(watchStatusEvery)
 	defer ticks.Stop()
 	for {
-		v, err := survey(ctx)
+		v, err := c.Survey(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err != nil && c.Stack != nil && c.Stack.Group == "" { // a misspelled name
+		isMisspelled := c.Stack != nil && c.Stack.Group == ""
+		if err != nil && (isMisspelled || cli.IsUsageError(err)) {
 			return err
 		}
 		fmt.Fprint(c.Out, clear)

@@ -16,7 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
-	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/stack"
@@ -339,10 +339,12 @@ func TestTemplate_StackHasReleaseArchiveAndKey(t *testing.T) {
 		value, _, _ = strings.Cut(value, "\n")
 		return value
 	}
-	var c config.Config
-	c.TLS.AuthorityKey = valueOf("ETCD_APPLIANCE_AUTHORITY_KEY")
-	if err := trySigning(t.Context(), &c); err != nil {
-		t.Errorf("the key %q: %v", c.TLS.AuthorityKey, err)
+	key, err := connect.Key(t.Context(), valueOf("ETCD_APPLIANCE_AUTHORITY_KEY"))
+	if err == nil {
+		_, err = key.CA(t.Context(), "test", authority.ForClients)
+	}
+	if err != nil {
+		t.Errorf("the key of the user data: %v", err)
 	}
 	location := valueOf("ETCD_APPLIANCE_ARCHIVE")
 	store, err := connect.Archive(t.Context(), location, "")

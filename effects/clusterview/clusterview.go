@@ -172,15 +172,17 @@ func (v *View) Settled(n int) error {
 	return nil
 }
 
+const lookTimeout = 5 * time.Second
+
 // Look asks everything once, in parallel as far as one answer does not depend on another.
 func (w *Watcher) Look(ctx context.Context) *View {
 	v := &View{Begun: time.Now(), Unpublished: w.target.Zone == "", ClientPort: w.target.ClientPort, PeerPort: w.target.PeerPort}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	var awsErr, dnsErr, claimErr error
 	all.Go(func() {
-		if awsErr = w.askAWS(ctx, v); awsErr == nil {
+		if awsErr = askAWS(ctx, w.target.Groups, w.target.Public, v); awsErr == nil {
 			w.askServers(ctx, v.Instances)
 		}
 	})
@@ -198,10 +200,18 @@ func (w *Watcher) Look(ctx context.Context) *View {
 	return v
 }
 
+// Instances returns a view with only the instances of groups.
+func Instances(ctx context.Context, groups []Group, public bool) (*View, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	v := &View{Begun: time.Now()}
+	return v, askAWS(ctx, groups, public, v)
+}
+
 // askAWS lists the instances of EC2, in order of launch, with their states in the groups.
-func (w *Watcher) askAWS(ctx context.Context, v *View) error {
-	for i := range w.target.Groups {
-		if err := w.target.Groups[i].ask(ctx, v, w.target.Public); err != nil {
+func askAWS(ctx context.Context, groups []Group, public bool, v *View) error {
+	for i := range groups {
+		if err := groups[i].ask(ctx, v, public); err != nil {
 			return err
 		}
 	}
@@ -335,13 +345,18 @@ func addressOf(id string, instances []Instance) string {
 	return ""
 }
 
-// ClientURLs returns the client URLs of the members from their SRV records, as a client of etcd does.
+// ClientURLs returns the client URLs of the members from their SRV records.
 func (w *Watcher) ClientURLs(ctx context.Context) ([]string, error) {
+	return Published(ctx, w.target.DNS, w.target.Cluster+"."+w.target.Zone, w.target.TLS != nil)
+}
+
+// Published finds the client URLs of a cluster by its name in DNS, as a client of etcd does.
+func Published(ctx context.Context, nameserver, name string, hasTLS bool) ([]string, error) {
 	service, scheme := "_etcd-client", "http://"
-	if w.target.TLS != nil {
+	if hasTLS {
 		service, scheme = service+ssl, "https://"
 	}
-	found, err := w.dns.endpoints(ctx, service+"._tcp."+w.target.Cluster+"."+w.target.Zone)
+	found, err := newResolver(nameserver).endpoints(ctx, service+"._tcp."+strings.TrimSuffix(name, ".")+".")
 	for i := range found {
 		found[i] = scheme + found[i]
 	}

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
@@ -31,26 +30,25 @@ type servers struct {
 	tls                  *tls.Config // nil: they serve without TLS
 	http                 http.Client
 	etcd                 effects.Etcd
-	v2                   *etcdv2.Etcd
-	v3                   *etcdv3.Etcd
+	client               *Client
 }
 
 func newServers(t *Target) *servers {
 	s := &servers{
 		clientPort: t.ClientPort, peerPort: t.PeerPort, tls: t.TLS,
 		http: http.Client{Transport: &http.Transport{TLSClientConfig: t.TLS, MaxIdleConnsPerHost: 1, IdleConnTimeout: 30 * time.Second}},
-		v2:   etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(t.TLS)}),
-		v3:   etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(t.TLS), Reconnect: 100 * time.Millisecond}), // measurements need to see at once that a server is back
+		// Measurements need to see at once that a server is back.
+		client: NewClient(etcdv3.Config{TLS: tlsfiles.Fixed(t.TLS), Reconnect: 100 * time.Millisecond}),
 	}
-	if s.etcd = s.v3; t.V2 {
-		s.etcd = &effects.AutoAPI{V2: s.v2, V3: s.v3, ClusterVersion: s.v2.ClusterVersion, Now: time.Now}
+	s.etcd = s.client.Etcd
+	if t.V2 {
+		s.etcd = s.client.Any
 	}
 	return s
 }
 
 func (s *servers) close() {
-	s.v2.Close()
-	s.v3.Close()
+	s.client.Close()
 	s.http.CloseIdleConnections()
 }
 
@@ -97,7 +95,7 @@ func (s *servers) ask(ctx context.Context, address string) (e Etcd) {
 }
 
 func (s *servers) askClientPort(ctx context.Context, url string) (members []Member, err error) {
-	list, err := s.v3.KnownMembers(ctx, url)
+	list, err := s.client.KnownMembers(ctx, url)
 	for _, m := range list {
 		members = append(members, Member{m.ID, m.Name, m.PeerURLs, m.ClientURLs, m.IsLearner})
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // View is the result of one look at a cluster.
@@ -21,6 +23,15 @@ type View struct {
 	DNS          DNS
 	Claim        Claim
 	Errors       []error // of AWS and DNS; errors of a server are in its instance
+
+	// [Watcher.Look] does not read the following. See [List] and [Client.Inspect].
+	Servers []Server           `json:"-"` // the member list that a quorum has confirmed
+	ListErr error              `json:"-"`
+	Lock    states.UpgradeLock `json:"-"`
+	Halt    states.UpgradeLock `json:"-"`
+	LockErr error              `json:"-"`
+	Auth    states.Fact        `json:"-"` // whether authentication is enabled
+	AuthErr error              `json:"-"`
 }
 
 // Instance is one EC2 instance, and the answers of its etcd.

@@ -43,6 +43,22 @@ func (e *Etcd) ClusterVersion(ctx context.Context, endpoint string) (states.Mino
 	return version, err
 }
 
+// Inspect returns the version that the cluster has decided on, and whether its v2 store has keys. What
+// the server does not report is unknown. The read is local: one through quorum would write to the log.
+func (e *Etcd) Inspect(ctx context.Context, endpoint string) (cluster states.MinorVersion, hasKeys states.Fact) {
+	ctx, cancel := context.WithTimeout(ctx, e.config.Attempt)
+	defer cancel()
+	if v, err := e.version(ctx, endpoint); err == nil {
+		decided, _ := states.ParseVersion(v.Cluster) // or "not_decided"
+		cluster = decided.MinorOf()
+	}
+	var root struct{ Node *struct{ Nodes []any } }
+	if _, err := e.get(ctx, endpoint, "/v2/keys/", &root); err == nil && root.Node != nil {
+		hasKeys = states.Is(len(root.Node.Nodes) > 0)
+	}
+	return cluster, hasKeys
+}
+
 // KnowAuthStatus reports whether every member certainly knows the request AuthStatus. A server writes it to the log of the cluster (3.5
 // etcdserver/v3_server.go), and one before 3.5 that reads it there panics, again after each start.
 func (e *Etcd) KnowAuthStatus(ctx context.Context, endpoint string) bool {

@@ -17,6 +17,9 @@ func (e usageError) Unwrap() error { return e.error }
 // UsageError marks an error of the command line, the environment or a file. The program then exits with [ExitUsage].
 func UsageError(err error) error { return usageError{err} }
 
+// IsUsageError reports whether an error is from [UsageError].
+func IsUsageError(err error) bool { return errors.As(err, &usageError{}) }
+
 // Exit is the exit code of another process, which has printed its own error.
 type Exit int
 

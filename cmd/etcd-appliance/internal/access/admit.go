@@ -94,7 +94,7 @@ func (a *Application) Check() error {
 
 // Admit makes the changes, and prints the resulting access and the client's settings. Remarks begin
 // with #, so that a shell can read the output.
-func (a *Application) Admit(ctx context.Context, etcd *cluster.Connection, out io.Writer) error {
+func (a *Application) Admit(ctx context.Context, etcd *cluster.Etcd, out io.Writer) error {
 	before, err := ReadGrants(ctx, etcd)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (a *Application) Admit(ctx context.Context, etcd *cluster.Connection, out i
 }
 
 // undo deletes a new user. It has no certificate, so its name stays free.
-func (a *Application) undo(ctx context.Context, etcd *cluster.Connection) error {
+func (a *Application) undo(ctx context.Context, etcd *cluster.Etcd) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
 	state, err := etcd.Grants(ctx, etcd.Endpoints)
@@ -125,7 +125,7 @@ func (a *Application) undo(ctx context.Context, etcd *cluster.Connection) error 
 	return nil
 }
 
-func (a *Application) admit(ctx context.Context, etcd *cluster.Connection, before *grants.State, out io.Writer) error {
+func (a *Application) admit(ctx context.Context, etcd *cluster.Etcd, before *grants.State, out io.Writer) error {
 	after, err := a.grant(ctx, etcd, before)
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (a *Application) admit(ctx context.Context, etcd *cluster.Connection, befor
 	}
 	c := etcd.Config
 	a.signed = func(certificate *x509.Certificate) {
-		RemarkOnRecord(out, recordsOf(etcd).Add(ctx, a.Record(certificate)))
+		RemarkOnRecord(out, etcd.Certificates().Add(ctx, a.Record(certificate)))
 	}
 	switch {
 	case a.Role != "":
@@ -157,7 +157,7 @@ func (a *Application) admit(ctx context.Context, etcd *cluster.Connection, befor
 }
 
 // checkUser returns why nothing may be changed.
-func (a *Application) checkUser(ctx context.Context, etcd *cluster.Connection, state *grants.State) error {
+func (a *Application) checkUser(ctx context.Context, etcd *cluster.Etcd, state *grants.State) error {
 	switch app := state.Application(a.User); {
 	case app.IsRoot:
 		return cli.WithHint(fmt.Errorf("the user %s has the root role, which cannot be granted to applications", a.User), "choose another name")
@@ -217,7 +217,7 @@ func (a *Application) changes(state *grants.State) []grants.Change {
 }
 
 // grant changes etcd's users and roles, and returns the result.
-func (a *Application) grant(ctx context.Context, etcd *cluster.Connection, before *grants.State) (*grants.State, error) {
+func (a *Application) grant(ctx context.Context, etcd *cluster.Etcd, before *grants.State) (*grants.State, error) {
 	after, err := change(ctx, etcd, before, a.changes(before))
 	if err != nil {
 		return nil, err

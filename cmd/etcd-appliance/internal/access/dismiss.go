@@ -29,7 +29,7 @@ type admission struct {
 }
 
 // Run shows the plan, and applies it once it is confirmed. The application's keys stay.
-func (d *Dismissal) Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Connection) error {
+func (d *Dismissal) Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd) error {
 	a, err := d.observe(ctx, etcd)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (d *Dismissal) Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Conne
 
 const stillWorks = "Authentication is disabled, so its certificates work until they expire. To lock it out, run admit for another application with --enforce."
 
-func (d *Dismissal) observe(ctx context.Context, etcd *cluster.Connection) (*admission, error) {
+func (d *Dismissal) observe(ctx context.Context, etcd *cluster.Etcd) (*admission, error) {
 	state, err := ReadGrants(ctx, etcd)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (d *Dismissal) observe(ctx context.Context, etcd *cluster.Connection) (*adm
 	for _, other := range state.Applications() {
 		a.others = append(a.others, other.Name)
 	}
-	list, err := recordsOf(etcd).List(ctx)
+	list, err := etcd.Certificates().List(ctx)
 	for i := range list {
 		a.others = append(a.others, list[i].User)
 		if list[i].User == d.User {
@@ -105,12 +105,12 @@ func (a *admission) showCertificate(t *ui.Terminal) {
 }
 
 // apply forgets the certificate after the roles, or a renewal would record one again.
-func (d *Dismissal) apply(ctx context.Context, t *ui.Terminal, etcd *cluster.Connection, a *admission, changes []grants.Change) error {
+func (d *Dismissal) apply(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, a *admission, changes []grants.Change) error {
 	after, err := change(ctx, etcd, a.state, changes)
 	if err != nil {
 		return err
 	}
-	forgetErr := recordsOf(etcd).Forget(ctx, d.User) // a full database must not delay the rest
+	forgetErr := etcd.Certificates().Forget(ctx, d.User) // a full database must not delay the rest
 	result := "Dismissed " + d.User + ". " + stillWorks
 	if after.IsEnforced {
 		seen, err := lockOut(ctx, etcd, after, "correct what etcd-appliance status shows, and run the command again")
@@ -127,7 +127,7 @@ func (d *Dismissal) apply(ctx context.Context, t *ui.Terminal, etcd *cluster.Con
 }
 
 // forget only ends the warning of the expiry.
-func (d *Dismissal) forget(ctx context.Context, t *ui.Terminal, etcd *cluster.Connection, a *admission) error {
+func (d *Dismissal) forget(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, a *admission) error {
 	if a.certificate == nil {
 		t.Say("Nothing to change: the cluster warns about no certificate of " + d.User + ".")
 		return nil
@@ -136,13 +136,9 @@ func (d *Dismissal) forget(ctx context.Context, t *ui.Terminal, etcd *cluster.Co
 	if !t.Confirm(ctx, "End the warning for "+d.User+"?") {
 		return ui.ErrCanceled
 	}
-	if err := recordsOf(etcd).Forget(ctx, d.User); err != nil {
+	if err := etcd.Certificates().Forget(ctx, d.User); err != nil {
 		return cli.WithHint(err, "run the command again")
 	}
 	t.Say("The cluster no longer warns about the certificate of " + d.User + ", which keeps its access.")
 	return nil
-}
-
-func recordsOf(etcd *cluster.Connection) *issued.Records {
-	return &issued.Records{Etcd: etcd, Endpoints: etcd.Endpoints}
 }

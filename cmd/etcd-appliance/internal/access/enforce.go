@@ -50,13 +50,12 @@ type enforcedUser struct {
 const mostStranded = 20
 
 // Query returns the query for the grants, as they will be once the application is admitted.
-func (a *Application) Query(connect func(context.Context) (*cluster.Connection, error)) relay.Query[Grants] {
+func (a *Application) Query(c *cluster.Cluster) relay.Query[Grants] {
 	return relay.Query[Grants]{Name: "grants", Run: func(ctx context.Context) (Grants, error) {
-		etcd, err := connect(ctx)
+		etcd, err := c.Etcd(ctx)
 		if err != nil {
 			return Grants{}, err
 		}
-		defer etcd.Close()
 		state, err := ReadGrants(ctx, etcd)
 		if err != nil {
 			return Grants{}, err
@@ -76,7 +75,7 @@ func (a *Application) Query(connect func(context.Context) (*cluster.Connection, 
 }
 
 // findLockedOut adds the clients that authentication would lock out.
-func (a *Application) findLockedOut(ctx context.Context, etcd *cluster.Connection, state *grants.State, g *Grants) (err error) {
+func (a *Application) findLockedOut(ctx context.Context, etcd *cluster.Etcd, state *grants.State, g *Grants) (err error) {
 	if g.Obstacle, err = obstacleOf(ctx, etcd); err != nil {
 		return err
 	}
@@ -99,8 +98,8 @@ func (a *Application) findLockedOut(ctx context.Context, etcd *cluster.Connectio
 }
 
 // findStrandedCertificates adds the certificates that the cluster knows of, and that select no user.
-func (a *Application) findStrandedCertificates(ctx context.Context, etcd *cluster.Connection, state *grants.State, g *Grants) error {
-	list, err := recordsOf(etcd).List(ctx)
+func (a *Application) findStrandedCertificates(ctx context.Context, etcd *cluster.Etcd, state *grants.State, g *Grants) error {
+	list, err := etcd.Certificates().List(ctx)
 	for i := range list {
 		switch c, app := &list[i], state.Application(list[i].User); {
 		case c.User == a.User:
@@ -117,7 +116,7 @@ func (a *Application) findStrandedCertificates(ctx context.Context, etcd *cluste
 }
 
 // obstacleOf returns why authentication would lock out the daemons, which log in with their certificates.
-func obstacleOf(ctx context.Context, etcd *cluster.Connection) (string, error) {
+func obstacleOf(ctx context.Context, etcd *cluster.Etcd) (string, error) {
 	list, err := etcd.Members(ctx, etcd.Endpoints)
 	switch {
 	case err != nil:

@@ -10,7 +10,7 @@ import (
 )
 
 // ReadGrants returns the users and roles of a cluster.
-func ReadGrants(ctx context.Context, etcd *cluster.Connection) (*grants.State, error) {
+func ReadGrants(ctx context.Context, etcd *cluster.Etcd) (*grants.State, error) {
 	state, err := etcd.Grants(ctx, etcd.Endpoints)
 	if err != nil {
 		hint := cluster.AccessHint(ctx, err, "check etcd-appliance status", etcd.Endpoints...)
@@ -20,7 +20,7 @@ func ReadGrants(ctx context.Context, etcd *cluster.Connection) (*grants.State, e
 }
 
 // change applies changes that were planned for a state, and returns the result.
-func change(ctx context.Context, etcd *cluster.Connection, from *grants.State, changes []grants.Change) (*grants.State, error) {
+func change(ctx context.Context, etcd *cluster.Etcd, from *grants.State, changes []grants.Change) (*grants.State, error) {
 	if len(changes) == 0 {
 		return from, nil
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
@@ -83,7 +84,7 @@ func (i *Installation) connect(ctx context.Context, c *config.Config) error {
 	if err != nil {
 		return err
 	}
-	etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(identity.Client(""))})
+	etcd := clusterview.NewClient(etcdv3.Config{TLS: tlsfiles.Fixed(identity.Client(""))})
 	defer etcd.Close()
 	host, _ := i.issuer()
 	endpoint := "https://" + net.JoinHostPort(host, strconv.Itoa(c.ClientPort))

@@ -12,6 +12,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/effects/lockout"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -22,7 +23,7 @@ const archiveTimeout = 15 * time.Minute
 
 // lockOut returns when nothing that was taken away works any more, not even after a total loss. It
 // returns sentences about what it has seen. hint says what to do after a failure.
-func lockOut(ctx context.Context, etcd *cluster.Connection, now *grants.State, hint string) (string, error) {
+func lockOut(ctx context.Context, etcd *cluster.Etcd, now *grants.State, hint string) (string, error) {
 	if now.Revision == 0 {
 		return "With etcd before 3.5, watches that are open continue until their client reconnects.", nil
 	}
@@ -51,20 +52,20 @@ func lockOut(ctx context.Context, etcd *cluster.Connection, now *grants.State, h
 	return text, nil
 }
 
-func splitByResponse(ctx context.Context, etcd *cluster.Connection, members []states.Member) (serving, down []string) {
-	for i := range members {
-		m := &members[i]
-		if _, err := etcd.Status(ctx, m.ClientURL); err == nil {
-			serving = append(serving, m.Key())
+func splitByResponse(ctx context.Context, etcd *cluster.Etcd, members []states.Member) (serving, down []string) {
+	servers := clusterview.Probe(ctx, etcd, members)
+	for i := range servers {
+		if s := &servers[i]; s.Responds() {
+			serving = append(serving, s.Key())
 		} else {
-			down = append(down, m.Key())
+			down = append(down, s.Key())
 		}
 	}
 	return serving, down
 }
 
 // awaitArchived waits for a snapshot, because only those have users and roles.
-func awaitArchived(ctx context.Context, etcd *cluster.Connection, clusterID, revision uint64) error {
+func awaitArchived(ctx context.Context, etcd *cluster.Etcd, clusterID, revision uint64) error {
 	if etcd.Config.Archive == "" {
 		return nil
 	}

@@ -3,6 +3,8 @@ package access
 import (
 	"context"
 	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"io"
 	"time"
@@ -23,14 +25,15 @@ func (f *Certificate) Record(c *x509.Certificate) issued.Certificate {
 }
 
 // Recording returns the query that stores a record.
-func Recording(record *issued.Certificate, connect func(context.Context) (*cluster.Connection, error)) relay.Query[struct{}] {
-	return relay.Query[struct{}]{Name: "issued", Run: func(ctx context.Context) (struct{}, error) {
-		etcd, err := connect(ctx)
+func Recording(record *issued.Certificate, c *cluster.Cluster) relay.Query[struct{}] {
+	text, _ := json.Marshal(record) // it has no value that can fail
+	line := []string{cluster.Observe, "--issued=" + base64.StdEncoding.EncodeToString(text)}
+	return relay.Query[struct{}]{Name: "issued", Line: line, Run: func(ctx context.Context) (struct{}, error) {
+		etcd, err := c.Etcd(ctx)
 		if err != nil {
 			return struct{}{}, err
 		}
-		defer etcd.Close()
-		return struct{}{}, recordsOf(etcd).Add(ctx, *record)
+		return struct{}{}, etcd.Certificates().Add(ctx, *record)
 	}}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Allow lets an IAM role get certificates for an application, or for none if the name is empty.
-func Allow(ctx context.Context, t *ui.Terminal, etcd *cluster.Connection, role issuer.Role, name string) error {
+func Allow(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, role issuer.Role, name string) error {
 	state, err := ReadGrants(ctx, etcd)
 	if err != nil {
 		return err

@@ -19,13 +19,12 @@ type Admission struct {
 }
 
 // AdmissionOf returns the query for the application with a name.
-func AdmissionOf(name string, connect func(context.Context) (*cluster.Connection, error)) relay.Query[Admission] {
-	return relay.Query[Admission]{Name: "user", Run: func(ctx context.Context) (Admission, error) {
-		etcd, err := connect(ctx)
+func AdmissionOf(name string, c *cluster.Cluster) relay.Query[Admission] {
+	return relay.Query[Admission]{Name: "user", Line: []string{cluster.Observe, "--user=" + name}, Run: func(ctx context.Context) (Admission, error) {
+		etcd, err := c.Etcd(ctx)
 		if err != nil {
 			return Admission{}, err
 		}
-		defer etcd.Close()
 		state, err := ReadGrants(ctx, etcd)
 		if err != nil {
 			return Admission{}, err

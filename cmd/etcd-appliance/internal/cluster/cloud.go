@@ -15,10 +15,10 @@ import (
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	cfntypes "github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
-	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -54,7 +54,10 @@ func (s *Source) cloud(ctx context.Context) (*status.Cloud, time.Time, error) {
 	var described []ec2types.Instance
 	var update, refresh *status.Change
 	var all sync.WaitGroup
-	all.Go(func() { described = s.instances(ctx) })
+	// Auto Scaling notices a terminated instance only after minutes.
+	all.Go(func() {
+		described, _ = taggedInstances(ctx, &awsclient.Clients{Region: s.AWS.Region}, groupTag, s.Group)
+	})
 	all.Go(func() { update = s.update(ctx, g) })
 	all.Go(func() { refresh = s.refresh(ctx) })
 	all.Wait()
@@ -122,30 +125,6 @@ func stateOf(s *ec2types.InstanceState) states.InstanceState {
 		ec2types.InstanceStateNameStopping: states.InstanceStopped, ec2types.InstanceStateNameStopped: states.InstanceStopped,
 		ec2types.InstanceStateNameTerminated: states.InstanceTerminated,
 	}[s.Name]
-}
-
-// describer hands one call to a paginator. With the whole client in an interface, go install links every call of EC2: see awsclient.
-type describer func(context.Context, *ec2.DescribeInstancesInput, ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error)
-
-func (d describer) DescribeInstances(ctx context.Context, in *ec2.DescribeInstancesInput, opts ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
-	return d(ctx, in, opts...)
-}
-
-// instances queries EC2, because Auto Scaling notices a terminated instance only after minutes.
-func (s *Source) instances(ctx context.Context) (found []ec2types.Instance) {
-	pages := ec2.NewDescribeInstancesPaginator(describer(ec2.NewFromConfig(s.AWS).DescribeInstances), &ec2.DescribeInstancesInput{
-		Filters: []ec2types.Filter{{Name: aws.String("tag:aws:autoscaling:groupName"), Values: []string{s.Group}}},
-	})
-	for pages.HasMorePages() {
-		page, err := pages.NextPage(ctx)
-		if err != nil {
-			break
-		}
-		for _, r := range page.Reservations {
-			found = append(found, r.Instances...)
-		}
-	}
-	return found
 }
 
 // update returns the update or rollback of the group's stack, or nil.

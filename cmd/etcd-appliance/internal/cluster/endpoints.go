@@ -101,15 +101,17 @@ func parseEndpoint(text string) (endpoint, why string) {
 	return strings.ToLower(given) + "://" + rest, ""
 }
 
+// endpoints returns the value of --endpoints.
+func (c *Cluster) endpoints() endpoints {
+	list, _ := parseEndpoints(c.given("endpoints")) // the flag has checked them
+	return list
+}
+
 // NamedEndpoints returns the endpoints that select the cluster of a command without --stack; none if
 // that is the cluster of this instance, or of a group.
-func NamedEndpoints(flags *pflag.FlagSet, t *Target) []string {
-	f := flags.Lookup("endpoints")
-	if f != nil && f.Changed {
-		return strings.Split(f.Value.String(), ",")
-	}
-	if _, err := memberHere(&t.config); f == nil || err == nil || t.config.Group != "" {
-		return nil
+func (c *Cluster) NamedEndpoints() []string {
+	if c.NamesMembers() || c.config.Group != "" || c.flags.Lookup("endpoints") == nil {
+		return c.endpoints()
 	}
 	others, _ := etcdctlEndpoints() // the connection returns the error
 	return others

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -25,16 +27,32 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// FindGroup sets the group, if it is not configured, to that of this instance. Elsewhere it stays empty.
-func FindGroup(ctx context.Context, c *config.Config) (err error) {
-	id := datadir.Peek(c.DataDir).Inspect().Name
-	if c.Group != "" || !states.IsInstanceID(id) {
-		return nil
+// FindGroup returns the configured group, or that of this instance. Elsewhere it is empty.
+func (c *Cluster) FindGroup(ctx context.Context) (name string, err error) {
+	id := datadir.Peek(c.config.DataDir).Inspect().Name
+	if c.config.Group != "" || !states.IsInstanceID(id) {
+		return c.config.Group, nil
 	}
-	if c.Group, err = effects.GroupOf(ctx, &awsclient.Clients{}, id); err != nil {
-		return cli.WithHint(fmt.Errorf("find the auto-scaling group of this instance: %w", err), "specify it with --group")
+	if c.config.Group, err = effects.GroupOf(ctx, &awsclient.Clients{}, id); err != nil {
+		return "", cli.WithHint(fmt.Errorf("find the auto-scaling group of this instance: %w", err), "specify it with --group")
 	}
-	return nil
+	return c.config.Group, nil
+}
+
+// Groups returns the group of this region, and those of the flag --also.
+func (c *Cluster) Groups(ctx context.Context) (Groups, error) {
+	if _, err := c.Config(); err != nil {
+		return nil, err
+	}
+	name, err := c.FindGroup(ctx)
+	if err == nil && name == "" {
+		err = cli.WithHint(errors.New("no auto-scaling group specified"), "specify the cluster with --stack, or the group with --group")
+	}
+	if err != nil {
+		return nil, cli.UsageError(err)
+	}
+	also, _ := c.flags.GetStringArray("also") // not every command has the flag
+	return OpenGroups(ctx, name, also)
 }
 
 // NameZone replaces the ID of the hosted zone, if the configuration has that, by its name: name servers know only names.
@@ -58,8 +76,7 @@ type group struct {
 	clients *awsclient.Clients
 }
 
-// Views are the groups, for a look at their cluster.
-func (g Groups) Views() (views []clusterview.Group) {
+func (g Groups) views() (views []clusterview.Group) {
 	for _, one := range g {
 		views = append(views, clusterview.Group{Name: one.Name, AutoScaling: one.clients, EC2: one.clients})
 	}
@@ -67,13 +84,13 @@ func (g Groups) Views() (views []clusterview.Group) {
 }
 
 // AddAlso adds the flag that names the groups in other regions.
-func AddAlso(flags *pflag.FlagSet, also *[]string) {
-	flags.StringArrayVar(also, "also", nil, "`REGION=NAME` of the cluster's group in another region; repeatable")
+func AddAlso(flags *pflag.FlagSet) {
+	flags.StringArray("also", nil, "`REGION=NAME` of the cluster's group in another region; repeatable")
 	cli.Common.Set(flags, "also")
 	cli.Selects.Set(flags, "also")
 }
 
-// OpenGroups returns the group of this region, and those of the flag --also. It makes no requests.
+// OpenGroups returns a group of this region, and others as REGION=NAME. It makes no requests.
 func OpenGroups(ctx context.Context, name string, also []string) (Groups, error) {
 	settings, err := awsclient.Settings(ctx)
 	if err != nil {
@@ -183,34 +200,32 @@ func hasInstance(g *types.AutoScalingGroup, id string) bool {
 	return slices.ContainsFunc(g.Instances, func(i types.Instance) bool { return aws.ToString(i.InstanceId) == id })
 }
 
-// InstanceIDs returns the instances of the groups; none if those cannot be read.
-func (g Groups) InstanceIDs(ctx context.Context) (ids []string) {
-	all, _ := g.Describe(ctx)
-	for i := range all {
-		for _, in := range all[i].Instances {
-			ids = append(ids, aws.ToString(in.InstanceId))
+// Addresses returns those of the instances in service that EC2 can describe now.
+func (g Groups) Addresses(ctx context.Context, c *config.Config) (addresses []string) {
+	instances, _ := clusterview.Instances(ctx, g.views(), c.Address == config.PublicAddress) // a caller notices that it has too few
+	for _, in := range instances.InService() {
+		if in.Address != "" {
+			addresses = append(addresses, in.Address)
 		}
 	}
-	return ids
+	return addresses
 }
 
-// Instances returns those in service that EC2 can describe now.
-func (g Groups) Instances(ctx context.Context, c *config.Config) []clusterview.Instance {
-	watcher := clusterview.New(clusterview.Target{Groups: g.Views(), ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress})
-	defer watcher.Close()
-	return slices.DeleteFunc(watcher.Look(ctx).InService(), func(in clusterview.Instance) bool { return in.Address == "" })
-}
-
-// Members returns the client URLs of all instances of the groups; with tls, also those with https.
-func (g Groups) Members(ctx context.Context, c *config.Config, tls bool) (urls []string) {
-	for _, in := range g.Instances(ctx, c) {
-		at := net.JoinHostPort(in.Address, strconv.Itoa(c.ClientPort))
+// DialGroups returns a client of the members of --endpoints, or else of all instances. With a
+// certificate it tries both schemes, because the members may be in the middle of a change to TLS.
+func (c *Cluster) DialGroups(ctx context.Context, groups Groups, identity *tls.Config) *Etcd {
+	urls := c.Endpoints()
+	if len(urls) > 0 {
+		return c.Dial(identity, urls...)
+	}
+	for _, address := range groups.Addresses(ctx, &c.config) {
+		at := net.JoinHostPort(address, strconv.Itoa(c.config.ClientPort))
 		urls = append(urls, "http://"+at)
-		if tls {
+		if identity != nil {
 			urls = append(urls, "https://"+at)
 		}
 	}
-	return urls
+	return c.Dial(identity, urls...)
 }
 
 // AnnounceTags asks the daemons to read the tags now.

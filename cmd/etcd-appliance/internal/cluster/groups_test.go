@@ -37,11 +37,13 @@ func TestSettings_AreCompletedOnInstance(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := config.Config{DataDir: data, HostedZone: strings.TrimPrefix(aws.ToString(zone.HostedZone.Id), "/hostedzone/")}
-	if err := errors.Join(FindGroup(t.Context(), &c), NameZone(t.Context(), &c)); err != nil || c.Group != "releaseetcd" || c.HostedZone != "example.org" {
+	c.Group, err = (&Cluster{config: c}).FindGroup(t.Context())
+	if err := errors.Join(err, NameZone(t.Context(), &c)); err != nil || c.Group != "releaseetcd" || c.HostedZone != "example.org" {
 		t.Errorf("group %q, zone %q, %v", c.Group, c.HostedZone, err)
 	}
 	elsewhere := config.Config{DataDir: t.TempDir(), HostedZone: "example.org"}
-	if err := errors.Join(FindGroup(t.Context(), &elsewhere), NameZone(t.Context(), &elsewhere)); err != nil || elsewhere.Group != "" || elsewhere.HostedZone != "example.org" {
+	elsewhere.Group, err = (&Cluster{config: elsewhere}).FindGroup(t.Context())
+	if err := errors.Join(err, NameZone(t.Context(), &elsewhere)); err != nil || elsewhere.Group != "" || elsewhere.HostedZone != "example.org" {
 		t.Errorf("elsewhere: group %q, zone %q, %v", elsewhere.Group, elsewhere.HostedZone, err)
 	}
 }

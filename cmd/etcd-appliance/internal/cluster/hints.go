@@ -14,6 +14,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 )
 
 // AccessHint returns what to do if members reject this command or cannot be verified, and otherwise
@@ -25,10 +26,16 @@ func AccessHint(ctx context.Context, err error, otherwise string, urls ...string
 			"or root's certificate with --trusted-ca-file, --cert-file and --key-file"
 	case errors.Is(err, effects.ErrTLS):
 		return "specify --authority-key and --cluster-name, or --trusted-ca-file, --cert-file and --key-file, for this cluster"
-	case err != nil && slices.ContainsFunc(urls, func(url string) bool { return needsTLS(ctx, url) }):
+	case err != nil && anyNeedsTLS(ctx, urls):
 		return "the cluster is encrypted: specify --authority-key and --cluster-name, or --trusted-ca-file, --cert-file and --key-file. URLs begin with https://"
 	}
 	return otherwise
+}
+
+func anyNeedsTLS(ctx context.Context, urls []string) bool {
+	needs := make([]bool, len(urls))
+	clusterview.Parallel(len(urls), func(i int) { needs[i] = needsTLS(ctx, urls[i]) })
+	return slices.Contains(needs, true)
 }
 
 // needsTLS reports whether the server at an http:// URL expects TLS. A client without TLS only sees

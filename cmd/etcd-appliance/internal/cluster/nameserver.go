@@ -11,14 +11,15 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
-// AddNameserver adds the flag for [Nameserver].
-func AddNameserver(flags *pflag.FlagSet, value *string) {
-	flags.StringVar(value, "nameserver", "", "name server for the cluster's DNS records, as `HOST` or HOST:PORT (default: from /etc/resolv.conf)")
+// AddNameserver adds the flag for [Cluster.Nameserver].
+func AddNameserver(flags *pflag.FlagSet) {
+	flags.String("nameserver", "", "name server for the cluster's DNS records, as `HOST` or HOST:PORT (default: from /etc/resolv.conf)")
 	cli.Manual.Set(flags, "nameserver")
 }
 
 // Nameserver returns the host and port of a name server, by default the system's.
-func Nameserver(given string) (string, error) {
+func (c *Cluster) Nameserver() (string, error) {
+	given := c.given("nameserver")
 	if given == "" {
 		found, err := dns.ClientConfigFromFile("/etc/resolv.conf")
 		if err != nil {

@@ -1,6 +1,3 @@
-// Package cluster finds the cluster that a command names ([Find]), connects to its members and its
-// archive, and gives every command the same [View] of it, by whichever way it can be reached. The
-// view has the only rule for terminating an instance.
 package cluster
 
 import (

@@ -161,7 +161,7 @@ func (s *Stack) Refresh(ctx context.Context) (err error) {
 	if s.instances = nil; s.Group == "" {
 		return nil
 	}
-	s.instances, err = s.running(ctx, "aws:autoscaling:groupName", s.Group)
+	s.instances, err = s.running(ctx, groupTag, s.Group)
 	return err
 }
 
@@ -171,12 +171,16 @@ func (s *Stack) DrillHosts(ctx context.Context, cluster string) ([]string, error
 	return idsOf(hosts), err
 }
 
-// running returns the running instances with a tag, the oldest first.
-func (s *Stack) running(ctx context.Context, tag, value string) (found []ec2types.Instance, err error) {
-	pages := ec2.NewDescribeInstancesPaginator(&s.clients, &ec2.DescribeInstancesInput{Filters: []ec2types.Filter{
-		{Name: aws.String("tag:" + tag), Values: []string{value}},
-		{Name: aws.String("instance-state-name"), Values: []string{"running"}},
-	}})
+const groupTag = "aws:autoscaling:groupName"
+
+func (s *Stack) running(ctx context.Context, tag, value string) ([]ec2types.Instance, error) {
+	return taggedInstances(ctx, &s.clients, tag, value, ec2types.Filter{Name: aws.String("instance-state-name"), Values: []string{"running"}})
+}
+
+// taggedInstances returns the instances with a tag, the oldest first.
+func taggedInstances(ctx context.Context, api *awsclient.Clients, tag, value string, more ...ec2types.Filter) (found []ec2types.Instance, err error) {
+	filters := append([]ec2types.Filter{{Name: aws.String("tag:" + tag), Values: []string{value}}}, more...)
+	pages := ec2.NewDescribeInstancesPaginator(api, &ec2.DescribeInstancesInput{Filters: filters})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {

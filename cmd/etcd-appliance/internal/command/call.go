@@ -23,7 +23,7 @@ import (
 
 // Call is one run of a command.
 type Call struct {
-	*cluster.Target // nil for [Stack] and [Account]
+	*cluster.Cluster // nil for [Stack] and [Account]
 	*ui.Terminal
 	Command *cobra.Command
 	Args    []string // without the name of the cluster
@@ -34,14 +34,12 @@ type Call struct {
 	Name    string // of the cluster; empty if other settings name it
 	IsNamed bool   // by the command line, and not by the variable
 
-	// NotHere is why this machine is not the command's place; nil if it is.
+	// NotHere is why this machine is not the command's place, for the errors of [Spec.Send].
 	NotHere error
 	// Needs chooses among the instances to which the command can be sent.
 	Needs relay.Needs
 	// Input is the standard input of a command that is sent; nil if it reads only answers.
 	Input []byte
-	// Observer reaches the members for an [Observer]; nil if this machine does.
-	Observer *relay.Observer
 	// Query is what an [Observer] is to print on an instance, instead of doing its work.
 	Query string
 
@@ -86,8 +84,15 @@ func (c *Call) start(run Run) error {
 	if stop(); err != nil {
 		return err
 	}
+	if c.Cluster != nil {
+		defer c.Close()
+	}
 	if !c.spec.Endless {
-		ctx, stop = ui.Pace(ctx, c.Terminal, map[bool]time.Duration{false: silence, true: silenceIfSent}[c.isSent()])
+		limit := silence
+		if c.isSent() {
+			limit = silenceIfSent
+		}
+		ctx, stop = ui.Pace(ctx, c.Terminal, limit)
 		defer stop()
 	}
 	planOut := c.openTerminal()
@@ -161,11 +166,11 @@ func (c *Call) dispatch(ctx context.Context, run Run) error {
 	case c.spec.Credentials == Caller:
 		return c.refuseToSend("it needs your own AWS permissions")
 	default:
-		if err := c.findObserver(ctx); err != nil {
+		if err := c.checkRelay(ctx); err != nil {
 			return err
 		}
 	}
-	if c.Target != nil {
+	if c.Cluster != nil {
 		settings, _ := c.Config() // a command that needs the settings returns the error
 		c.RecordIn(ctx, settings.LogGroup)
 	}

@@ -18,7 +18,7 @@ func call(t *testing.T, spec Spec, line string) (c *Call) {
 	root := cli.NewRoot(&cobra.Command{Use: "etcd-appliance"})
 	AddAccountFlags(root)
 	cmd := Builder{}.New(&cobra.Command{Use: "revert", Args: cobra.ArbitraryArgs}, spec, nil)
-	new(cluster.EtcdFlags).Add(cmd.Flags())
+	cluster.AddKeyspace(cmd.Flags())
 	cmd.Flags().Var(new(ui.Repeated), "prefix", "")
 	new(ui.PastTime).Add(cmd.Flags(), "at", "")
 	cli.Public.Set(cmd.Flags(), "at")
@@ -59,7 +59,7 @@ func TestSend_TakesAPasswordForData(t *testing.T) {
 
 func TestRunThere_ShowsNoPassword(t *testing.T) {
 	c := call(t, Spec{Credentials: Instance}, "--user root:secret")
-	c.Target = &cluster.Target{Stack: &cluster.Stack{}}
+	c.Cluster = &cluster.Cluster{Stack: &cluster.Stack{}}
 	if got := c.runThere(); !strings.HasSuffix(got, "revert --user=root") {
 		t.Errorf("got %q, want the user without the password", got)
 	}

@@ -27,9 +27,9 @@ func (c *Call) find(ctx context.Context) (err error) {
 		return cli.UsageError(cli.WithHint(errors.New("no stack specified"), "add its name: "+c.Command.CommandPath()+" NAME"))
 	case c.spec.Needs == Stack:
 	case c.Name == "":
-		c.Target = cluster.Here(flags)
+		c.Cluster = cluster.Here(flags)
 	default:
-		if c.Target, err = cluster.Find(ctx, c.Name, flags, c.spec.directory.AddDeleted); err != nil {
+		if c.Cluster, err = cluster.Find(ctx, c.Name, flags, c.spec.directory.AddDeleted); err != nil {
 			return err
 		}
 	}
@@ -37,10 +37,13 @@ func (c *Call) find(ctx context.Context) (err error) {
 	if c.spec.When != nil {
 		c.spec.When(c, &c.spec)
 	}
-	if c.Target != nil {
-		c.NotHere, err = c.locate(ctx)
+	if c.Cluster == nil {
+		return nil
 	}
-	return err
+	if c.NotHere, err = c.locate(ctx); err != nil || c.Stack == nil {
+		return err
+	}
+	return c.openRelay(ctx)
 }
 
 // findName ignores the variable if the command line names a cluster in any way, which may be another one.
@@ -87,15 +90,15 @@ func (c *Call) locate(ctx context.Context) (notHere, err error) {
 	case instance != "" && !s.Runs(instance):
 		return nil, cli.WithHint(fmt.Errorf("%s has no running instance %q", c.Name, instance), "use one of "+strings.Join(s.Instances(), ", "))
 	case instance != "":
-		return errors.New("--instance names another machine"), nil
+		return c.Unreachable(ctx), nil
 	case (place == Members || place == Host) && !hasInstances:
 		return nil, cli.WithHint(fmt.Errorf("%s has no running instances", s.Group), "etcd-appliance events shows what happened")
 	case place == LogGroup && !outlives && hasInstances:
 		return cluster.ErrNoLogGroup, nil
 	case place == Host:
 		return errors.New("this command requires access to an instance's disk"), nil
-	case place == Members && !s.HasRoute(ctx, &settings):
-		return fmt.Errorf("this machine cannot reach any instance of %s on port %d", s.Group, settings.ClientPort), nil
+	case place == Members:
+		return c.Unreachable(ctx), nil
 	}
 	return nil, nil
 }

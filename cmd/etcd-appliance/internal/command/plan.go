@@ -10,7 +10,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -47,14 +46,15 @@ func (c *Call) identifier() func(context.Context) plan.Target {
 func (c *Call) identify(ctx context.Context) (t plan.Target) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if t.Cluster = c.Name; c.Name == "" && c.Target != nil {
+	t.Cluster = c.Name
+	if c.Name == "" && c.Cluster != nil {
 		// The caller's account says nothing about a cluster that is only an address.
-		if t.Endpoints = cluster.NamedEndpoints(c.Command.Flags(), c.Target); len(t.Endpoints) > 0 {
+		if t.Endpoints = c.NamedEndpoints(); len(t.Endpoints) > 0 {
 			return t
 		}
 		settings, _ := c.Config() // a command that needs the settings returns the error
 		if t.Cluster = cmp.Or(settings.ClusterName, settings.Group); t.Cluster == "" {
-			here, _ := cluster.AskDaemon(ctx, &settings) // it derives the name from its group
+			here, _ := c.Daemon(ctx) // it derives the name from its group
 			t.Cluster = here.Cluster
 		}
 		if t.Cluster == "" && cli.NeedsNoAWS.Given(c.Command.Flags()) != "" {

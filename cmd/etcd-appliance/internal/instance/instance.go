@@ -82,8 +82,9 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	}
 	defer func() { _ = process.Close() }() // etcd keeps running
 	options := outside(c, board, log)
-	etcd, v3, closeEtcd := newEtcd(options.Servers, connect.TLSHere(&c))
-	defer closeEtcd()
+	client := newClient(connect.TLSHere(&c))
+	defer client.Close()
+	etcd, v3 := etcdPort(client, options.Servers), client.Etcd
 	options.Process = process
 	options.Disk = renewedDir{dir, renewal}
 	options.Etcd = etcd

@@ -22,11 +22,11 @@ import (
 // issueCertificates gives certificates to applications until ctx ends. It shares no client with the
 // control loop, so it cannot delay a decision.
 func issueCertificates(ctx context.Context, c *config.Config, clients *awsclient.Clients, log zerolog.Logger) {
-	etcd := etcdv3.New(etcdv3.Config{TLS: c.TLS.LateClient()})
+	etcd := newClient(c.TLS.LateClient())
 	defer etcd.Close()
 	handler := &issuer.Issuer{
 		STS: clients.STS, KMS: clients, Key: c.TLS.SigningKey(), CA: c.TLS.Clients.CA, Etcd: etcd, Log: log,
-		Endpoint: func() (string, error) { return ownEndpoint(c) }, Register: register{etcd},
+		Endpoint: func() (string, error) { return ownEndpoint(c) }, Register: register{etcd.Etcd},
 	}
 	told := ""
 	for {

@@ -64,16 +64,18 @@ func outside(c config.Config, board *status.Board, log zerolog.Logger) effects.O
 	return o
 }
 
-// newEtcd returns the clients for etcd's client port. They use the v2 API only if a 2.3 server is
-// installed or no server is known, because otherwise there can be no 2.3 cluster. They use TLS for
-// https URLs.
-func newEtcd(installed []states.MinorVersion, tls tlsfiles.Source) (client effects.Etcd, v3 *etcdv3.Etcd, closeAll func()) {
-	v3 = etcdv3.New(etcdv3.Config{TLS: tls})
+// newClient returns a client for etcd's client port.
+func newClient(tls tlsfiles.Source) *clusterview.Client {
+	return clusterview.NewClient(etcdv3.Config{TLS: tls})
+}
+
+// etcdPort uses the v2 API only if a 2.3 server is installed or no server is known, because otherwise
+// there can be no 2.3 cluster.
+func etcdPort(client *clusterview.Client, installed []states.MinorVersion) effects.Etcd {
 	if len(installed) > 0 && !slices.ContainsFunc(installed, speaksV2) {
-		return v3, v3, v3.Close
+		return client.Etcd
 	}
-	client, closeClient := connect.Etcd(tls)
-	return client, v3, func() { closeClient(); v3.Close() }
+	return client.Any
 }
 
 func speaksV2(m states.MinorVersion) bool { return m.Less(states.MinorVersion{Major: 3}) }

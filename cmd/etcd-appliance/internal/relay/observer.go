@@ -20,7 +20,7 @@ const QueryFlag = "query"
 // because it needs the caller's AWS permissions. The instance keeps no state, so it may be replaced
 // meanwhile.
 type Observer struct {
-	Args      []string                                // the command line, with flags only
+	Args      []string                                // the command line of a query without its own
 	Instance  string                                  // is tried first, and becomes the last one that has responded
 	Instances func(context.Context) ([]string, error) // that are running now
 	Shell     Shell
@@ -32,7 +32,7 @@ type Observer struct {
 // Check returns [ErrUnavailable] unless an instance accepts queries.
 func (o *Observer) Check(ctx context.Context) error {
 	// With --help, only the flags are checked.
-	_, err := o.run(ctx, "--"+QueryFlag+"=check", "--help")
+	_, err := o.run(ctx, o.Args, "--"+QueryFlag+"=check", "--help")
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
@@ -40,8 +40,8 @@ func (o *Observer) Check(ctx context.Context) error {
 }
 
 // run returns the output of the first instance on which the command succeeds, or the first error.
-func (o *Observer) run(ctx context.Context, flags ...string) (output []byte, firstErr error) {
-	query := call(slices.Concat([]string{"query"}, o.Args, flags)...)
+func (o *Observer) run(ctx context.Context, line []string, flags ...string) (output []byte, firstErr error) {
+	query := call(slices.Concat([]string{"query"}, line, flags)...)
 	succeeds := func(instance string) bool {
 		text, err := o.ask(ctx, instance, query)
 		if err == nil {
@@ -91,15 +91,17 @@ func (o *Observer) ask(ctx context.Context, instance, query string) (string, err
 // between releases, so they must stay.
 type Query[T any] struct {
 	Name string
+	Line []string // the command that responds to it; nil for the one that asks
 	Run  func(context.Context) (T, error)
 }
 
-// Through runs the query on an instance, or on this machine if the observer is nil.
+// Through runs the query on an instance.
 func (q Query[T]) Through(ctx context.Context, o *Observer) (result T, err error) {
-	if o == nil {
-		return q.Run(ctx)
+	line := q.Line
+	if line == nil {
+		line = o.Args
 	}
-	output, err := o.run(ctx, "--"+QueryFlag+"="+q.Name)
+	output, err := o.run(ctx, line, "--"+QueryFlag+"="+q.Name)
 	if err != nil {
 		return result, err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -191,13 +192,21 @@ func (s *Surveyor) askServers(ctx context.Context, members []Member, now time.Ti
 	defer cancel()
 	before := slices.Clone(members)
 	applied, isSilent := make([]uint64, len(members)), make([]bool, len(members))
-	var all sync.WaitGroup
+	asked := make([]states.Member, len(members))
 	for i := range members {
-		if m := &members[i]; m.ClientURL != "" && !m.Ended {
-			all.Go(func() { applied[i], isSilent[i] = s.check(ctx, m, now) })
+		if m := &members[i]; !m.Ended {
+			asked[i].ID, _ = strconv.ParseUint(m.ID, 16, 64) // written by hex
+			asked[i].ClientURL = m.ClientURL
 		}
 	}
-	all.Wait()
+	servers := clusterview.Probe(ctx, s.Etcd, asked)
+	for i := range servers {
+		if server := &servers[i]; server.Started() {
+			s.apply(server, &members[i], now)
+			applied[i] = server.Status.Applied
+			isSilent[i] = !server.Responds() && !errors.Is(server.Err, effects.ErrRefused)
+		}
+	}
 	// If no member is known to serve, silence may be the fault of this instance's network.
 	if !slices.ContainsFunc(members, func(m Member) bool { return m.Health.Is == states.Yes }) {
 		for i := range members {
@@ -215,19 +224,17 @@ func (s *Surveyor) askServers(ctx context.Context, members []Member, now time.Ti
 	}
 }
 
-// check returns the raft index that the member has applied, or 0 if it does not answer. A silent
-// member has not refused the connection either.
-func (s *Surveyor) check(ctx context.Context, m *Member, now time.Time) (applied uint64, isSilent bool) {
-	id, _ := strconv.ParseUint(m.ID, 16, 64) // written by hex
-	h := effects.CheckHealth(ctx, s.Etcd, context.WithTimeout, m.ClientURL, id)
-	isRefused := errors.Is(h.Err, effects.ErrUser) || errors.Is(h.Err, effects.ErrTLS) // it may serve other clients
+// apply adds the result of a probe to a member.
+func (s *Surveyor) apply(server *clusterview.Server, m *Member, now time.Time) {
+	isRefused := errors.Is(server.Err, effects.ErrUser) || errors.Is(server.Err, effects.ErrTLS) // it may serve other clients
 	// A response does not refute the leader, which also checks that new clients can connect.
 	if !isRefused && (m.Health.Is == states.Unknown || s.ChecksAll && m.Health.Is == states.Yes) {
-		m.Health.Is, m.At = states.Is(h.Err == nil), known(now)
+		m.Health.Is, m.At = states.Is(server.Err == nil), known(now)
 	}
-	m.read = h.Err == nil && !h.Learner
-	if h.MemberID != 0 {
-		m.Version, m.Applied, m.Alarm = h.Version.String(), h.Applied, cmp.Or(effects.Alarm(h.Errors), m.Alarm)
+	m.read = server.Err == nil && !server.Status.Learner
+	if server.Responds() {
+		m.Version = server.Version.String()
+		m.Applied = server.Status.Applied
+		m.Alarm = cmp.Or(server.Alarm, m.Alarm)
 	}
-	return h.Applied, h.MemberID == 0 && !errors.Is(h.Err, effects.ErrRefused)
 }

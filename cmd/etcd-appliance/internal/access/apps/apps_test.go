@@ -123,6 +123,8 @@ func (s servers) Status(_ context.Context, url string) (effects.EtcdStatus, erro
 	return status, nil
 }
 
+func (servers) Keys(context.Context, []string, string) ([]effects.EtcdKey, error) { return nil, nil }
+
 func TestChooseMember_PrefersFollower(t *testing.T) {
 	leader := effects.EtcdStatus{MemberID: 1, Leader: 1}
 	follower := effects.EtcdStatus{MemberID: 2, Leader: 1}
@@ -140,8 +142,12 @@ func TestChooseMember_PrefersFollower(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := chooseMember(t.Context(), c.servers, []string{c.endpoint})
-			if got.url != c.want || (err != nil) != (c.want == "") {
-				t.Errorf("member = %q with error %v, want %q", got.url, err, c.want)
+			url := ""
+			if err == nil {
+				url = got.ClientURL
+			}
+			if url != c.want || (err != nil) != (c.want == "") {
+				t.Errorf("member = %q with error %v, want %q", url, err, c.want)
 			}
 		})
 	}

@@ -9,21 +9,19 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
-	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/archive/etcdclient"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 )
 
 // Read returns the applications of a cluster.
-func Read(ctx context.Context, etcd *cluster.Connection) (*Report, error) {
+func Read(ctx context.Context, etcd *cluster.Etcd) (*Report, error) {
 	state, err := access.ReadGrants(ctx, etcd)
 	if err != nil {
 		return nil, err
 	}
 	const hint = "check etcd-appliance status, and run the command again"
-	certificates, err := (&issued.Records{Etcd: etcd, Endpoints: etcd.Endpoints}).List(ctx)
+	certificates, err := etcd.Certificates().List(ctx)
 	if err != nil {
 		return nil, cli.WithHint(err, hint)
 	}
@@ -32,31 +30,19 @@ func Read(ctx context.Context, etcd *cluster.Connection) (*Report, error) {
 		return nil, cli.WithHint(err, hint)
 	}
 	report := newReport(state, certificates, from.Trust)
-	keys := etcdclient.New(etcdclient.Config{Endpoints: []string{from.url}, TLS: etcd.TLS})
-	defer keys.Close()
-	ui.WaitsFor(ctx, "the keys from "+from.url)
-	if err := report.count(ctx, keys); err != nil {
-		return nil, cli.WithHint(fmt.Errorf("read the keys from %s: %w", from.url, err), hint)
+	ui.WaitsFor(ctx, "the keys from "+from.ClientURL)
+	if err := report.count(ctx, etcd.KeyspaceAt(from.ClientURL)); err != nil {
+		return nil, cli.WithHint(fmt.Errorf("read the keys from %s: %w", from.ClientURL, err), hint)
 	}
 	return report, nil
 }
 
-type members interface {
-	Members(ctx context.Context, endpoints []string) (effects.EtcdMembers, error)
-	Status(ctx context.Context, endpoint string) (effects.EtcdStatus, error)
-}
-
-type member struct {
-	url string
-	effects.EtcdStatus
-}
-
 // chooseMember prefers a follower, because every write waits for the leader. The endpoints come
 // first: they are on this instance, or a tunnel behind which the other URLs mean something else.
-func chooseMember(ctx context.Context, etcd members, endpoints []string) (member, error) {
+func chooseMember(ctx context.Context, etcd clusterview.MembersAPI, endpoints []string) (*clusterview.Server, error) {
 	list, err := etcd.Members(ctx, endpoints)
 	if err != nil {
-		return member{}, fmt.Errorf("read the member list: %w", err)
+		return nil, fmt.Errorf("read the member list: %w", err)
 	}
 	urls := slices.Clone(endpoints)
 	for i := range list.Members {
@@ -64,22 +50,22 @@ func chooseMember(ctx context.Context, etcd members, endpoints []string) (member
 			urls = append(urls, m.ClientURL)
 		}
 	}
-	var leader member
+	var leader *clusterview.Server
 	var failure error
-	for _, url := range urls {
-		s, err := etcd.Status(ctx, url)
-		switch {
-		case err != nil:
-			failure = cmp.Or(failure, err)
-		case s.ClusterID != list.ClusterID || s.Learner || s.Leader == 0:
-		case s.Leader != s.MemberID:
-			return member{url, s}, nil
-		case leader.url == "":
-			leader = member{url, s}
+	servers := clusterview.Probe(ctx, etcd, clusterview.At(urls...))
+	for i := range servers {
+		switch s := &servers[i]; {
+		case s.Err != nil:
+			failure = cmp.Or(failure, s.Err)
+		case s.Status.ClusterID != list.ClusterID || s.Status.Learner:
+		case s.Status.Leader != s.Status.MemberID:
+			return s, nil
+		case leader == nil:
+			leader = s
 		}
 	}
-	if leader.url == "" {
-		return member{}, fmt.Errorf("find a member that serves: %w", cmp.Or(failure, errNoLeader))
+	if leader == nil {
+		return nil, fmt.Errorf("find a member that serves: %w", cmp.Or(failure, errNoLeader))
 	}
 	return leader, nil
 }

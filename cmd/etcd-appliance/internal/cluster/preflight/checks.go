@@ -6,72 +6,71 @@ package preflight
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Seen is the input of the checks: the cluster, its group, and this machine.
-type Seen struct {
-	To      states.MinorVersion
-	ListErr error // why the member list could not be read through quorum
-	Members []Member
-	Auth    states.Fact
-	AuthErr error
-	Lock    states.UpgradeLock
-	Halted  states.UpgradeLock
-	LockErr error // why Lock and Halted could not be read
+// upgrade is a view of a cluster, the wanted version, and what this machine has installed for it.
+type upgrade struct {
+	*clusterview.View
+	to states.MinorVersion
 
-	Name         string   // of the cluster in DNS; empty: it is in no zone, or not known
-	Published    []string // client URLs that its SRV records resolve to
-	PublishedErr error
+	accessFix    string  // what to do if the members reject this machine; empty: they do not
+	hasAuthority bool    // so the daemon is a user
+	surroundings []Check // see [checkSurroundings]
 
-	AccessFix string // what to do if the members reject this machine; empty: they do not
+	etcdDir   string
+	minors    []states.MinorVersion // that are installed
+	versions  []states.Version
+	serverErr error // why the installed servers are unknown
 
-	Group    string
-	Desired  int
-	GroupErr error // why the desired capacity is unknown
-	TagErr   error // why the tags of the group cannot be set, as roll does
+	args      []string // etcd arguments in the daemon's configuration
+	configErr error
 
-	Archive    string // its location; empty: there is none
-	ArchiveErr error  // why it cannot be used
-	ArchiveFix string
-
-	Authority    string // key in KMS from which the certificates come; empty: there is none
-	AuthorityErr error  // why it cannot sign
-	AuthorityFix string
-
-	Write, WriteMost time.Duration // see [WriteTimes]; 0: this is no instance of the cluster
-	WriteErr         error
-
-	EtcdDir   string
-	Servers   []states.MinorVersion
-	Patches   []states.Version
-	ServerErr error // why the installed servers are unknown
-
-	Args      []string // etcd arguments in the daemon's configuration
-	ConfigErr error
-
-	V2Dir  string      // data directory on this machine
-	V2Data states.Fact // whether its newest snapshot has keys of the v2 store
-	V2Err  error
+	v2Dir  string      // data directory on this machine
+	v2Data states.Fact // whether its newest snapshot has keys of the v2 store
+	v2Err  error
 }
 
-// Member is a member of the cluster with its own answers.
-type Member struct {
-	states.Member
-	Leader    uint64 // the leader that it reports
-	Err       error  // why it is unhealthy
-	Cluster   states.MinorVersion
-	Storage   states.MinorVersion
-	Downgrade states.MinorVersion
-	V2Keys    states.Fact // whether its v2 API lists keys; unknown if that API is off
-	Revision  int64       // of the v3 keys: 1 if none was ever written, and 0 if that is not known
+// CheckUpgrade checks whether a cluster can be upgraded. Settings that cannot be read only leave some
+// checks out.
+func CheckUpgrade(ctx context.Context, c *cluster.Cluster, to states.MinorVersion) ([]Check, error) {
+	settings, configErr := c.MemberConfig()
+	identity, err := cluster.ClientTLS(ctx, &settings)
+	if err != nil {
+		return nil, cli.UsageError(err)
+	}
+	members, err := c.Members()
+	if err != nil {
+		return nil, err
+	}
+	u := upgrade{
+		View: c.Dial(identity).Inspect(ctx, members), to: to, hasAuthority: settings.HasAuthority(),
+		etcdDir: settings.EtcdDir, serverErr: configErr, args: settings.EtcdArgs, configErr: configErr,
+		v2Dir: datadir.Peek(settings.DataDir).EtcdDir(),
+	}
+	u.accessFix = cluster.AccessHint(ctx, errors.Join(u.ListErr, u.LockErr), "", members...)
+	if u.ListErr != nil {
+		return u.checks(), nil
+	}
+	if configErr == nil {
+		u.minors, u.serverErr = settings.Servers()
+		u.versions, _ = new(etcdproc.Releases).Of(settings.EtcdDir, u.minors) // a check names a server without a version
+	}
+	u.v2Data, u.v2Err = datadir.V2Data(u.v2Dir)
+	u.surroundings = checkSurroundings(ctx, c, &settings, u.Members(), identity != nil)
+	return u.checks(), nil
 }
 
 // Status is the result of a check.
@@ -106,74 +105,60 @@ func fail(what, fix, saw string, args ...any) Check {
 	return Check{Fail, what, fmt.Sprintf(saw, args...), fix}
 }
 
-// Checks evaluates all checks. Without a member list there is nothing else to check.
-func Checks(s *Seen) []Check {
-	if s.ListErr != nil && strings.Contains(s.ListErr.Error(), "user name is empty") { // since 3.5.29 the member list needs a user
-		s.Auth = states.Yes
-		return []Check{s.auth()}
+// checks evaluates all checks. Without a member list there is nothing else to check.
+func (u *upgrade) checks() []Check {
+	if u.ListErr != nil && strings.Contains(u.ListErr.Error(), "user name is empty") { // since 3.5.29 the member list needs a user
+		u.Auth = states.Yes
+		return []Check{u.auth()}
 	}
-	if s.ListErr != nil {
-		return []Check{fail("cluster", cmp.Or(s.AccessFix, "name healthy members with --endpoints; without a quorum no member can be upgraded"), "cannot read the member list: %v", s.ListErr)}
+	if u.ListErr != nil {
+		return []Check{fail("cluster", cmp.Or(u.accessFix, "name healthy members with --endpoints; without a quorum no member can be upgraded"), "cannot read the member list: %v", u.ListErr)}
 	}
-	list := []Check{pass("cluster", "%d members, listed by a quorum read", len(s.Members)), s.health(), s.alarms(), s.size(), s.group()}
-	if s.GroupErr == nil {
-		list = append(list, s.roll())
-	}
-	if s.Name != "" {
-		list = append(list, s.names())
-	}
-	if s.Write != 0 || s.WriteErr != nil {
-		list = append(list, s.disk())
-	}
-	if s.Archive != "" {
-		list = append(list, s.archive())
-	}
-	if s.Authority != "" {
-		list = append(list, s.authority())
-	}
-	path, check := s.path()
-	list = append(list, check, s.clusterVersion(), s.downgrade())
+	list := []Check{pass("cluster", "%d members, listed by a quorum read", len(u.Servers)), u.health(), u.alarms(), u.size()}
+	list = append(list, u.surroundings...)
+	path, check := u.path()
+	list = append(list, check, u.clusterVersion(), u.downgrade())
 	for i := range path {
-		list = append(list, s.patches(&path[i]), s.flags(&path[i]))
+		list = append(list, u.patches(&path[i]), u.flags(&path[i]))
 	}
-	list = append(list, s.servers(path)...)
+	list = append(list, u.servers(path)...)
 	if len(path) > 0 {
-		list = append(list, s.auth())
+		list = append(list, u.auth())
 	}
 	for i := range path {
-		list = append(list, s.oldData(&path[i])...)
+		list = append(list, u.oldData(&path[i])...)
 	}
-	return append(list, s.locks()...)
+	return append(list, u.locks()...)
 }
 
-func (s *Seen) health() Check {
+func (u *upgrade) health() Check {
 	const fix = "repair or replace that member first: " + docs.Pages + "reports.md#member_unhealthy"
-	for i := range s.Members {
-		switch m := &s.Members[i]; {
+	for i := range u.Servers {
+		switch m := &u.Servers[i]; {
 		case !m.Started():
 			return fail("health", fix, "member %s has never started", m.Key())
 		case m.Learner:
 			return fail("health", "wait until it is a voter", "member %s is a learner", m.Key())
 		case m.Err != nil:
 			return fail("health", fix, "member %s is unhealthy: %v", m.Key(), m.Err)
-		case m.Leader != s.Members[0].Leader:
-			return fail("health", "run this command again: an election may be in progress", "members report different leaders: %x and %x", s.Members[0].Leader, m.Leader)
+		case m.Status.Leader != u.Servers[0].Status.Leader:
+			return fail("health", "run this command again: an election may be in progress", "members report different leaders: %x and %x", u.Servers[0].Status.Leader, m.Status.Leader)
 		}
 	}
-	return pass("health", "every member is a healthy voter and reports the leader %x", s.Members[0].Leader)
+	return pass("health", "every member is a healthy voter and reports the leader %x", u.Servers[0].Status.Leader)
 }
 
-func (s *Seen) alarms() Check {
-	for i := range s.Members {
-		if m := &s.Members[i]; m.Alarm != "" {
+func (u *upgrade) alarms() Check {
+	for i := range u.Servers {
+		if m := &u.Servers[i]; m.Alarm != "" {
 			return fail("alarms", "remove the cause, then run etcdctl alarm disarm: "+docs.Pages+"database.md#alarms-of-etcd", "member %s has raised an alarm: %s", m.Key(), m.Alarm)
 		}
 	}
 	return pass("alarms", "none")
 }
 
-func (s *Seen) size() Check {
-	switch n := len(s.Members); {
+func (u *upgrade) size() Check {
+	switch n := len(u.Servers); {
 	case n < 3:
 		return fail("size", "resize the group to 3", "a cluster of %d cannot be upgraded without downtime", n)
 	case n%2 == 0:
@@ -183,58 +168,10 @@ func (s *Seen) size() Check {
 	}
 }
 
-func (s *Seen) group() Check {
-	switch {
-	case s.GroupErr != nil:
-		return warn("group", "run this on an instance, or with access to AWS (AWS_REGION, --group)", "NOT CHECKED: %v", s.GroupErr)
-	case s.Desired != len(s.Members):
-		return fail("group", "wait until all instances have joined, or change the desired capacity", "the desired capacity of %s is %d, but the cluster has %d members", s.Group, s.Desired, len(s.Members))
-	default:
-		return pass("group", "the desired capacity of %s is %d", s.Group, s.Desired)
-	}
-}
-
-// roll checks the only permission of etcd-appliance roll that the others do not need.
-func (s *Seen) roll() Check {
-	if s.TagErr != nil {
-		return warn("roll", "for etcd-appliance roll, use credentials that may call autoscaling:CreateOrUpdateTags, or update the policy of the role: "+docs.Pages+"group.md#iam-policy",
-			"cannot set a tag of %s: %v", s.Group, s.TagErr)
-	}
-	return pass("roll", "can set the tags of %s", s.Group)
-}
-
-// names checks that clients find the members, and so does roll. It shows the attributes of the VPC,
-// which the role of the instances may not read.
-func (s *Seen) names() Check {
-	const fix = "if this host is in the VPC of the cluster, turn on enableDnsSupport and enableDnsHostnames there: " + docs.Pages + "install.md#what-you-need"
-	switch {
-	case s.PublishedErr != nil:
-		return warn("names", fix, "%s does not resolve: %v", s.Name, s.PublishedErr)
-	case len(s.Published) == 0:
-		return warn("names", fix, "%s resolves to no member", s.Name)
-	}
-	return pass("names", "%s resolves to %s", s.Name, strings.Join(s.Published, " "))
-}
-
-func (s *Seen) archive() Check {
-	if s.ArchiveErr != nil {
-		return fail("archive", s.ArchiveFix, "%s: %v", s.Archive, s.ArchiveErr)
-	}
-	return pass("archive", "%s can be listed, written and read", s.Archive)
-}
-
-// authority checks the key without which no new instance can join.
-func (s *Seen) authority() Check {
-	if s.AuthorityErr != nil {
-		return fail("authority key", s.AuthorityFix, "%s: %v", s.Authority, s.AuthorityErr)
-	}
-	return pass("authority key", "%s signs certificates", s.Authority)
-}
-
-// minors returns the lowest and the highest minor that members run.
-func (s *Seen) minors() (low, high states.MinorVersion) {
-	for i := range s.Members {
-		m := s.Members[i].Version.MinorOf()
+// span returns the lowest and the highest minor that members run.
+func (u *upgrade) span() (low, high states.MinorVersion) {
+	for i := range u.Servers {
+		m := u.Servers[i].Version.MinorOf()
 		if !m.Known() {
 			continue
 		}
@@ -249,25 +186,25 @@ func (s *Seen) minors() (low, high states.MinorVersion) {
 }
 
 // path returns the upgrade steps to the wanted minor.
-func (s *Seen) path() ([]states.UpgradeStep, Check) {
+func (u *upgrade) path() ([]states.UpgradeStep, Check) {
 	const what = "upgrade path"
-	low, high := s.minors()
-	path := states.UpgradeSteps(low, s.To)
+	low, high := u.span()
+	path := states.UpgradeSteps(low, u.to)
 	switch {
 	case !low.Known():
 		return path, fail(what, "name healthy members with --endpoints", "no member reports its version")
-	case s.To.Less(low):
-		return path, fail(what, "see "+docs.Pages+"versions.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, s.To)
-	case low == s.To:
+	case u.to.Less(low):
+		return path, fail(what, "see "+docs.Pages+"versions.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, u.to)
+	case low == u.to:
 		return path, pass(what, "every member runs etcd %s", low)
 	case len(path) == 0:
-		return path, fail(what, "choose a minor version that exists", "this version of etcd-appliance knows no upgrade path from etcd %s to %s", low, s.To)
+		return path, fail(what, "choose a minor version that exists", "this version of etcd-appliance knows no upgrade path from etcd %s to %s", low, u.to)
 	}
 	minors := make([]string, 0, len(path)+1)
 	for _, step := range path {
 		minors = append(minors, step.From.String())
 	}
-	text := strings.Join(append(minors, s.To.String()), " > ")
+	text := strings.Join(append(minors, u.to.String()), " > ")
 	if low != high {
 		return path, warn(what, "nothing to do if this upgrade is in progress", "%s; some members already run %s", text, high)
 	}
@@ -276,62 +213,62 @@ func (s *Seen) path() ([]states.UpgradeStep, Check) {
 
 // clusterVersion checks that the cluster version is the minor that the members run, because each step starts there. etcd raises it
 // when every member has reported its version.
-func (s *Seen) clusterVersion() Check {
+func (u *upgrade) clusterVersion() Check {
 	const fix = "wait; etcd asks all members every 4 s, so if this persists, look for one that does not respond"
-	low, _ := s.minors()
-	for i := range s.Members {
-		switch m := &s.Members[i]; {
-		case !m.Cluster.Known() || !low.Known():
+	low, _ := u.span()
+	for i := range u.Servers {
+		switch m := &u.Servers[i]; {
+		case !m.ClusterVersion.Known() || !low.Known():
 			return warn("version", fix, "NOT CHECKED: member %s does not report the cluster version", m.Key())
-		case m.Cluster != low:
-			return fail("version", fix, "the cluster version is %s, but the oldest member runs %s", m.Cluster, low)
-		case m.Storage.Known() && m.Storage != m.Cluster:
-			return fail("version", fix, "the data of member %s has version %s, but the cluster version is %s", m.Key(), m.Storage, m.Cluster)
+		case m.ClusterVersion != low:
+			return fail("version", fix, "the cluster version is %s, but the oldest member runs %s", m.ClusterVersion, low)
+		case m.Status.Storage.Known() && m.Status.Storage != m.ClusterVersion:
+			return fail("version", fix, "the data of member %s has version %s, but the cluster version is %s", m.Key(), m.Status.Storage, m.ClusterVersion)
 		}
 	}
 	return pass("version", "the cluster version is %s", low)
 }
 
-func (s *Seen) downgrade() Check {
-	for i := range s.Members {
-		if m := &s.Members[i]; m.Downgrade.Known() {
-			return fail("downgrade", "finish it, or run etcdctl downgrade cancel", "a downgrade to %s is in progress", m.Downgrade)
+func (u *upgrade) downgrade() Check {
+	for i := range u.Servers {
+		if m := &u.Servers[i]; m.Status.Downgrade.Known() {
+			return fail("downgrade", "finish it, or run etcdctl downgrade cancel", "a downgrade to %s is in progress", m.Status.Downgrade)
 		}
 	}
 	return pass("downgrade", "none in progress")
 }
 
-func (s *Seen) patches(step *states.UpgradeStep) Check {
+func (u *upgrade) patches(step *states.UpgradeStep) Check {
 	what := fmt.Sprintf("patches before %s", step.To)
 	if !step.Least.Known() {
 		return pass(what, "any patch of %s is sufficient", step.From)
 	}
-	for i := range s.Members {
-		if m := &s.Members[i]; m.Version.Known() && !step.Takes(m.Version) {
+	for i := range u.Servers {
+		if m := &u.Servers[i]; m.Version.Known() && !step.Takes(m.Version) {
 			return fail(what, fmt.Sprintf("install the latest %s in --etcd-dir on every instance: the daemons then restart the members with it", step.From),
 				"member %s runs %s, but every member must run %s or later: %s", m.Key(), m.Version, step.Least, step.Why)
 		}
 	}
-	if installed := s.installed(step.From); installed.Known() && !step.Takes(installed) {
+	if installed := u.installed(step.From); installed.Known() && !step.Takes(installed) {
 		return fail(what, fmt.Sprintf("install the latest %s", step.From), "%s is installed here, but %s or later is required: %s", installed, step.Least, step.Why)
 	}
 	return pass(what, "no member runs a version before %s", step.Least)
 }
 
 // installed returns the installed version of a minor, if known.
-func (s *Seen) installed(m states.MinorVersion) states.Version {
-	if i := slices.IndexFunc(s.Patches, func(v states.Version) bool { return v.MinorOf() == m }); i >= 0 {
-		return s.Patches[i]
+func (u *upgrade) installed(m states.MinorVersion) states.Version {
+	if i := slices.IndexFunc(u.versions, func(v states.Version) bool { return v.MinorOf() == m }); i >= 0 {
+		return u.versions[i]
 	}
 	return states.Version{}
 }
 
-func (s *Seen) flags(step *states.UpgradeStep) Check {
+func (u *upgrade) flags(step *states.UpgradeStep) Check {
 	what := fmt.Sprintf("flags of %s", step.To)
-	if s.ConfigErr != nil {
-		return warn(what, "run this on an instance, with the configuration of its daemon", "NOT CHECKED: cannot read the configuration: %v", s.ConfigErr)
+	if u.configErr != nil {
+		return warn(what, "run this on an instance, with the configuration of its daemon", "NOT CHECKED: cannot read the configuration: %v", u.configErr)
 	}
-	for _, arg := range s.Args {
+	for _, arg := range u.args {
 		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		if step.Drops(name) {
 			return fail(what, "remove it from etcd-arg before that step", "etcd %s does not support --%s any more, and exits if it is set", step.To, name)
@@ -340,15 +277,15 @@ func (s *Seen) flags(step *states.UpgradeStep) Check {
 	return pass(what, "etcd-arg has no flag that was removed")
 }
 
-func (s *Seen) servers(path []states.UpgradeStep) (list []Check) {
+func (u *upgrade) servers(path []states.UpgradeStep) (list []Check) {
 	for i := range path {
 		step := &path[i]
 		what := fmt.Sprintf("server %s", step.To)
-		switch patch := s.installed(step.To); {
-		case s.ServerErr != nil:
-			list = append(list, warn(what, "run this on an instance, or set --etcd-dir", "NOT CHECKED: %v", s.ServerErr))
-		case !slices.Contains(s.Servers, step.To):
-			list = append(list, fail(what, fmt.Sprintf("install %s/%s/etcd on every instance", s.EtcdDir, step.To), "not installed here"))
+		switch patch := u.installed(step.To); {
+		case u.serverErr != nil:
+			list = append(list, warn(what, "run this on an instance, or set --etcd-dir", "NOT CHECKED: %v", u.serverErr))
+		case !slices.Contains(u.minors, step.To):
+			list = append(list, fail(what, fmt.Sprintf("install %s/%s/etcd on every instance", u.etcdDir, step.To), "not installed here"))
 		case !patch.Known():
 			list = append(list, warn(what, "check that the file is an etcd server", "installed here, but does not print its version"))
 		case patch.Less(step.Fit):
@@ -361,28 +298,28 @@ func (s *Seen) servers(path []states.UpgradeStep) (list []Check) {
 }
 
 // auth checks that authentication is off, or that the daemon is a user. Without one it could not acquire the upgrade lock.
-func (s *Seen) auth() Check {
-	low, _ := s.minors()
-	switch s.Auth {
+func (u *upgrade) auth() Check {
+	low, _ := u.span()
+	switch u.Auth {
 	case states.Yes:
-		if s.Authority != "" && !low.Less(states.MinorVersion{Major: 3, Minor: 5}) {
+		if u.hasAuthority && !low.Less(states.MinorVersion{Major: 3, Minor: 5}) {
 			return pass("authentication", "enabled, and the daemon is the user root")
 		}
 		return fail("authentication", "run etcdctl auth disable, and enable it again after the upgrade", "enabled, but the daemon has no user, and 3.4 cannot be upgraded to 3.5 with it")
 	case states.No:
 		return pass("authentication", "disabled")
 	default:
-		return warn("authentication", "run etcdctl auth status", "NOT CHECKED: %v", s.AuthErr)
+		return warn("authentication", "run etcdctl auth status", "NOT CHECKED: %v", u.AuthErr)
 	}
 }
 
 // oldData checks for data of older servers that the next one cannot read.
-func (s *Seen) oldData(step *states.UpgradeStep) (list []Check) {
+func (u *upgrade) oldData(step *states.UpgradeStep) (list []Check) {
 	if step.NoV2 {
-		list = append(list, s.v2())
+		list = append(list, u.v2())
 	}
 	if step.Keyed {
-		list = append(list, s.v3(step))
+		list = append(list, u.v3(step))
 	}
 	if step.NewLog {
 		list = append(list, pass(fmt.Sprintf("log before %s", step.To), "each member takes a snapshot first, which removes the entries of older servers"))
@@ -391,41 +328,41 @@ func (s *Seen) oldData(step *states.UpgradeStep) (list []Check) {
 }
 
 // v3 checks that a v3 key has been written. In a cluster that is older than the step, the daemons write their locks before it.
-func (s *Seen) v3(step *states.UpgradeStep) Check {
-	low, _ := s.minors()
-	if low.Less(step.From) || slices.ContainsFunc(s.Members, func(m Member) bool { return m.Revision > 1 }) {
+func (u *upgrade) v3(step *states.UpgradeStep) Check {
+	low, _ := u.span()
+	if low.Less(step.From) || slices.ContainsFunc(u.Servers, func(m clusterview.Server) bool { return m.Status.Revision > 1 }) {
 		return pass("v3 keys", "written before the step to %s", step.To)
 	}
 	return fail("v3 keys", "write any key with etcdctl put", "none was ever written, and etcd %s does not start then", step.To)
 }
 
-func (s *Seen) v2() Check {
+func (u *upgrade) v2() Check {
 	const fix = "find and delete them with the tools of etcd 3.5: " + docs.Pages + "versions.md#data-of-the-v2-store"
-	for i := range s.Members {
-		if m := &s.Members[i]; m.V2Keys == states.Yes {
+	for i := range u.Servers {
+		if m := &u.Servers[i]; m.V2Keys == states.Yes {
 			return fail("v2 data", fix, "member %s has keys in the v2 store, and etcd 3.6 does not start with them", m.Key())
 		}
 	}
 	switch {
-	case s.V2Data == states.Yes:
-		return fail("v2 data", fix, "the newest snapshot in %s has keys of the v2 store, and etcd 3.6 does not start with them", s.V2Dir)
-	case s.V2Data == states.No:
-		return pass("v2 data", "the newest snapshot in %s has no keys of the v2 store", s.V2Dir)
-	case !slices.ContainsFunc(s.Members, func(m Member) bool { return m.V2Keys != states.No }):
+	case u.v2Data == states.Yes:
+		return fail("v2 data", fix, "the newest snapshot in %s has keys of the v2 store, and etcd 3.6 does not start with them", u.v2Dir)
+	case u.v2Data == states.No:
+		return pass("v2 data", "the newest snapshot in %s has no keys of the v2 store", u.v2Dir)
+	case !slices.ContainsFunc(u.Servers, func(m clusterview.Server) bool { return m.V2Keys != states.No }):
 		return pass("v2 data", "the v2 API of every member lists no keys")
 	}
-	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"versions.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(s.V2Err, datadir.ErrNoSnapshot))
+	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"versions.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(u.v2Err, datadir.ErrNoSnapshot))
 }
 
-func (s *Seen) locks() []Check {
-	if s.LockErr != nil {
-		return []Check{fail("upgrade lock", cmp.Or(s.AccessFix, "name healthy members with --endpoints"), "cannot read the lock: %v", s.LockErr)}
+func (u *upgrade) locks() []Check {
+	if u.LockErr != nil {
+		return []Check{fail("upgrade lock", cmp.Or(u.accessFix, "name healthy members with --endpoints"), "cannot read the lock: %v", u.LockErr)}
 	}
 	lock, halt := pass("upgrade lock", "free"), pass("halt", "none")
-	if l := &s.Lock; l.Owner != "" {
+	if l := &u.Lock; l.Owner != "" {
 		lock = fail("upgrade lock", "wait until it is released; see etcd-appliance unlock", "held by %s, which %s", l.Owner, l.Work())
 	}
-	if l := &s.Halted; l.Owner != "" {
+	if l := &u.Halt; l.Owner != "" {
 		halt = fail("halt", "remove the cause, then run etcd-appliance unlock", "the upgrade to etcd %s failed on %s: %s", l.Goal(), l.Owner, l.Why)
 	}
 	return []Check{lock, halt}

@@ -12,8 +12,8 @@ import (
 // writes is how many are measured, with a pause after each: too few to slow down the server that uses the same disk.
 const writes = 50
 
-// WriteTimes measures how long a write of a small log takes on the disk of a directory: the median, and what 9 of 10 writes need at most.
-func WriteTimes(dir string) (median, most time.Duration, err error) {
+// writeTimes measures how long a write of a small log takes on the disk of a directory: the median, and what 9 of 10 writes need at most.
+func writeTimes(dir string) (median, most time.Duration, err error) {
 	file, err := os.CreateTemp(dir, "preflight-")
 	if err != nil {
 		return 0, 0, err
@@ -38,13 +38,13 @@ func WriteTimes(dir string) (median, most time.Duration, err error) {
 	return times[writes/2], times[writes*9/10], nil
 }
 
-func (s *Seen) disk() Check {
+func diskCheck(median, most time.Duration, err error) Check {
 	const what, fix = "disk", "use a faster volume, such as gp3, and nothing else on it: " + docs.Pages + "status.md#find-out-why-it-is-slow"
 	switch {
-	case s.WriteErr != nil:
-		return warn(what, "run this as root", "cannot write to the data directory here: %v", s.WriteErr)
-	case s.WriteMost >= states.SlowWrite:
-		return warn(what, fix, "a write takes %s, and one in ten %s or more", s.Write.Round(100*time.Microsecond), s.WriteMost.Round(100*time.Microsecond))
+	case err != nil:
+		return warn(what, "run this as root", "cannot write to the data directory here: %v", err)
+	case most >= states.SlowWrite:
+		return warn(what, fix, "a write takes %s, and one in ten %s or more", median.Round(100*time.Microsecond), most.Round(100*time.Microsecond))
 	}
-	return pass(what, "a write takes %s", s.Write.Round(100*time.Microsecond))
+	return pass(what, "a write takes %s", median.Round(100*time.Microsecond))
 }

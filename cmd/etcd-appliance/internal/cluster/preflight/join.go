@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -29,10 +30,8 @@ type Existing struct {
 
 // Outsider is a member of that cluster.
 type Outsider struct {
-	states.Member
-	PeerURLs []string
-	Err      error // why it is unhealthy
-	PeerErr  error // why its peer port does not respond
+	clusterview.Server
+	PeerErr error // why its peer port does not respond
 	// Behaviour is nil if its settings are not on its command line, or that cannot be read.
 	Behaviour status.Behaviour
 }
@@ -103,7 +102,7 @@ func (e *Existing) urls() Check {
 	}
 	for i := range e.Members {
 		m := &e.Members[i]
-		if want := scheme + net.JoinHostPort(m.Address, strconv.Itoa(e.PeerPort)); m.Err == nil && !slices.Equal(m.PeerURLs, []string{want}) {
+		if want := scheme + net.JoinHostPort(m.Address, strconv.Itoa(e.PeerPort)); m.Responds() && m.Err == nil && !slices.Equal(m.PeerURLs, []string{want}) {
 			return fail("peer URLs", "give the group the same --peer-port and TLS setting, and each member one peer URL",
 				"%q has %q, and the group expects %s", m.Name, m.PeerURLs, want)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -17,7 +18,8 @@ func joinable() *Existing {
 	}}}
 	for _, host := range hosts {
 		m := states.Member{Name: "old", Address: host, ClientURL: "https://" + host + ":2379", Version: oldestJoinable}
-		e.Members = append(e.Members, Outsider{Member: m, PeerURLs: []string{"https://" + host + ":2380"}, Behaviour: status.Behaviour{}})
+		server := clusterview.Server{Member: m, Status: effects.EtcdStatus{MemberID: 1}, PeerURLs: []string{"https://" + host + ":2380"}}
+		e.Members = append(e.Members, Outsider{Server: server, Behaviour: status.Behaviour{}})
 	}
 	return e
 }

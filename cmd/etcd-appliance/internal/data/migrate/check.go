@@ -6,21 +6,17 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/preflight"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
-	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // The settings of a migration, as flags.
@@ -30,36 +26,33 @@ var (
 )
 
 // Check checks whether the group can join the cluster of --join. It changes nothing.
-func Check(ctx context.Context, stack *cluster.Stack, c *config.Config, ca *cluster.ExistingCA) ([]preflight.Check, error) {
+func Check(ctx context.Context, group *cluster.Cluster, c *config.Config, ca *cluster.ExistingCA) ([]preflight.Check, error) {
 	clients, peers, err := joinTLS(ctx, c, ca)
 	if err != nil {
 		return nil, err
 	}
-	e := preflight.Existing{PeerPort: c.PeerPort, PeerTLS: peers != nil, Instances: joiningDaemons(ctx, stack, c)}
+	e := preflight.Existing{PeerPort: c.PeerPort, PeerTLS: peers != nil, Instances: joiningDaemons(ctx, group)}
 	var addresses []string
 	for i := range e.Instances {
 		addresses = append(addresses, e.Instances[i].Address)
 	}
-	etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(clients), Change: time.Minute}) // a hash reads the whole database
-	defer etcd.Close()
-	endpoints := ClientURLs(c, clients != nil, c.Join...)
-	list, err := etcd.Members(ctx, endpoints)
-	if e.ListErr = err; err != nil {
+	etcd := group.Dial(clients, ClientURLs(c, clients != nil, c.Join...)...)
+	v := etcd.Inspect(ctx, etcd.Endpoints)
+	if e.ListErr = v.ListErr; v.ListErr != nil {
 		return preflight.JoinChecks(&e), nil
 	}
-	_, _, e.RootErr = etcd.Roles(ctx, endpoints, "root")
+	_, _, e.RootErr = etcd.Roles(ctx, etcd.Endpoints, "root")
 	port := peerport.New(peerport.Config{Port: c.PeerPort, TLS: peers})
-	web := NewWebClient(clients)
-	defer web.Close()
 	var healthy []string
-	for _, m := range list.Members {
-		if isInGroup(m.Address, e.Instances) {
+	for i := range v.Servers {
+		o := preflight.Outsider{Server: v.Servers[i]}
+		if isInGroup(o.Address, e.Instances) {
 			continue
 		}
-		o := inspectOutsider(ctx, etcd, port, m)
-		if o.Err == nil && !o.Learner {
+		_, o.PeerErr = port.Ask(ctx, o.Address)
+		if o.Responds() && o.Err == nil && !o.Learner {
 			healthy = append(healthy, o.ClientURL)
-			readSettings(ctx, web, &o)
+			readSettings(ctx, etcd.Web, &o)
 		}
 		e.Members = append(e.Members, o)
 	}
@@ -85,20 +78,6 @@ func joinTLS(ctx context.Context, c *config.Config, ca *cluster.ExistingCA) (cli
 	return clients, tlsfiles.Fixed(clients), err // most clusters have one CA for both
 }
 
-func inspectOutsider(ctx context.Context, etcd *etcdv3.Etcd, port *peerport.Peers, m states.Member) preflight.Outsider {
-	h := effects.CheckHealth(ctx, etcd, context.WithTimeout, m.ClientURL, m.ID)
-	m.Version, m.Database, m.Alarm = h.Version, h.Database, effects.Alarm(h.Errors)
-	o := preflight.Outsider{Member: m, Err: h.Err}
-	_, o.PeerErr = port.Ask(ctx, m.Address)
-	known, _ := etcd.KnownMembers(ctx, m.ClientURL) // the health check reports a member that does not respond
-	for _, k := range known {
-		if k.GetID() == m.ID {
-			o.PeerURLs = k.GetPeerURLs()
-		}
-	}
-	return o
-}
-
 // readSettings leaves unknown what a member does not show. One without its URLs among its arguments
 // has its settings in a file or in its environment.
 func readSettings(ctx context.Context, web *etcdv2.Etcd, o *preflight.Outsider) {
@@ -113,15 +92,12 @@ func readSettings(ctx context.Context, web *etcdv2.Etcd, o *preflight.Outsider) 
 
 // joiningDaemons returns the current status of the daemons with --join: all of a stack, or else that
 // of this instance. The checks report it if there is none.
-func joiningDaemons(ctx context.Context, stack *cluster.Stack, c *config.Config) (list []status.Status) {
-	if stack == nil {
-		here, _ := cluster.AskDaemon(ctx, c)
+func joiningDaemons(ctx context.Context, group *cluster.Cluster) (list []status.Status) {
+	if group.Stack == nil {
+		here, _ := group.Daemon(ctx)
 		list = append(list, here)
-	} else if v, err := look.InCloudWatch(stack, c)(ctx); err == nil && stack.Runs(v.Here.Instance) {
-		list = append(list, v.Here)
-		for _, other := range v.Others {
-			list = append(list, *other.Status)
-		}
+	} else if v, err := group.Survey(ctx); err == nil && group.Stack.Runs(v.Here.Instance) {
+		list = v.Daemons()
 	}
 	return slices.DeleteFunc(list, func(s status.Status) bool { return s.Migration == nil })
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strings"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -46,9 +46,9 @@ func (g group) MayServe(ctx context.Context) bool {
 		return true
 	}
 	inService := slices.DeleteFunc(all[0].Instances, func(in types.Instance) bool { return in.LifecycleState != types.LifecycleStateInService })
-	urls, dialer := g.groups.Members(ctx, g.config, false), net.Dialer{Timeout: 3 * time.Second}
-	return len(urls) < len(inService) || slices.ContainsFunc(urls, func(url string) bool {
-		connection, err := dialer.DialContext(ctx, "tcp", strings.TrimPrefix(url, "http://"))
+	addresses, dialer := g.groups.Addresses(ctx, g.config), net.Dialer{Timeout: 3 * time.Second}
+	return len(addresses) < len(inService) || slices.ContainsFunc(addresses, func(address string) bool {
+		connection, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(address, strconv.Itoa(g.config.ClientPort)))
 		if err == nil {
 			_ = connection.Close()
 		}

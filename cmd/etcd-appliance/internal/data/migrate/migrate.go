@@ -2,7 +2,6 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -20,15 +18,12 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv2"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
 // Command is one run of migrate commit, finish or leave.
 type Command struct {
 	Config     *config.Config
-	Flags      *cluster.Flags
+	Cluster    *cluster.Cluster
 	CA         *cluster.ExistingCA
 	NeedsGroup bool
 	Terminal   *ui.Terminal
@@ -45,36 +40,29 @@ func (c *Command) Run(
 	if err != nil {
 		return outcome, err
 	}
-	endpoints, err := c.Flags.Members(c.Config)
-	if m.Group == nil && len(c.Config.Join) > 0 && len(c.Flags.Endpoints) == 0 {
+	endpoints, err := c.Cluster.Members()
+	if m.Group == nil && len(c.Config.Join) > 0 && len(c.Cluster.Endpoints()) == 0 {
 		endpoints = nil // those of etcdctl may be another cluster's
 	}
 	if endpoints = append(endpoints, ClientURLs(c.Config, settings != nil, c.Config.Join...)...); len(endpoints) == 0 {
 		return outcome, err
 	}
-	etcd, web := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(settings)}), NewWebClient(settings)
-	defer etcd.Close()
-	defer web.Close()
+	etcd := c.Cluster.Dial(settings)
 	m.Clock, m.Parallel, m.Person = archive.SystemClock{}, clusterview.Parallel, c.Terminal
 	m.Yes, m.Show = c.Terminal.Yes, c.Terminal.ShowLine
 	ui.WaitsFor(ctx, "the members of the migration")
 	m.Cluster = effects.NewMigration(effects.Options{Etcd: etcd, Now: time.Now, WithTimeout: context.WithTimeout, Parallel: m.Parallel}, endpoints)
-	m.Join, m.Metrics, m.Archived = c.Config.Join, web.Metrics, c.Config.Archive != ""
-	if claim, err := connect.Claim(c.Config, cmp.Or(c.Config.ClusterName, c.Config.Group)); err == nil && c.NeedsGroup {
-		m.ReadClaim = claim.ReadClaim
+	m.Join, m.Metrics, m.Archived = c.Config.Join, etcd.Web.Metrics, c.Config.Archive != ""
+	if c.NeedsGroup {
+		if claim, err := c.Cluster.Claim(ctx); err == nil {
+			m.ReadClaim = claim.ReadClaim
+		}
 	}
 	m.Serves = func(ctx context.Context, host string) bool {
-		s, err := etcd.Status(ctx, ClientURLs(c.Config, settings != nil, host)[0])
-		return err == nil && s.Leader != 0
+		return clusterview.Probe(ctx, etcd, clusterview.At(ClientURLs(c.Config, settings != nil, host)...))[0].Status.Leader != 0
 	}
 	outcome, err = run(&m, ctx)
 	return outcome, c.explain(ctx, err, endpoints)
-}
-
-// NewWebClient returns a client for the metrics and settings of members. It waits longer than a daemon,
-// because no other member can answer for a busy one, and a missing answer ends the command.
-func NewWebClient(settings *tls.Config) *etcdv2.Etcd {
-	return etcdv2.New(etcdv2.Config{TLS: tlsfiles.Fixed(settings), Attempt: 5 * time.Second})
 }
 
 // ClientURLs returns the client URLs of members at hosts.
@@ -98,17 +86,17 @@ func (c *Command) tls(ctx context.Context) (*tls.Config, error) {
 
 // group returns nil if none is named, and none is needed.
 func (c *Command) group(ctx context.Context) (operation.MigratingGroup, error) {
-	switch err := cluster.FindGroup(ctx, c.Config); {
+	switch name, err := c.Cluster.FindGroup(ctx); {
 	case err != nil:
 		return nil, err
-	case c.Config.Group == "" && c.NeedsGroup:
+	case name == "" && c.NeedsGroup:
 		return nil, cli.UsageError(cli.WithHint(errors.New("no group is given"), "name it with --stack or --group"))
-	case c.Config.Group == "":
+	case name == "":
 		return nil, nil
 	case len(c.Config.ActiveRegions) > 1:
 		return nil, cli.WithHint(errors.New("the cluster spans several regions"), "migrate with a group in one region")
 	}
-	groups, err := cluster.OpenGroups(ctx, c.Config.Group, nil)
+	groups, err := c.Cluster.Groups(ctx)
 	return group{groups, c.Config}, err
 }
 

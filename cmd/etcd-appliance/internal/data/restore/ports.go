@@ -14,6 +14,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -23,21 +24,21 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
 // Command is one run of restore --cluster or recover.
 type Command struct {
-	Config  *config.Config
-	Cluster string // its name
+	Cluster *cluster.Cluster
 	Version string // of this program
 	// AbandonSilent is passed on to [operation.Ports].
 	AbandonSilent bool
 	Terminal      *ui.Terminal
 	// Stream is the snapshot of a restore, if its location is a pipe. The restore closes it.
 	Stream *files.Input
+
+	config *config.Config
+	name   string // of the cluster
 }
 
 // AddFlags adds the flag of both commands.
@@ -45,9 +46,24 @@ func (c *Command) AddFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.AbandonSilent, "abandon-unreachable", false, "continue even if unreachable members may still serve clients; their later writes are lost")
 }
 
+// Open takes the cluster and the terminal from a call.
+func (c *Command) Open(call *command.Call) {
+	c.Cluster = call.Cluster
+	c.Version = call.Version()
+	c.Terminal = call.Terminal
+}
+
 // Recover runs [operation.Recover].
 func (c *Command) Recover(ctx context.Context) (operation.Outcome, error) {
-	members, err := cluster.MembersTLS(ctx, c.Config)
+	settings, err := c.Cluster.Config()
+	if err != nil {
+		return operation.Outcome{}, err
+	}
+	c.config = &settings
+	if c.name, err = c.Cluster.ClusterName(ctx); err != nil {
+		return operation.Outcome{}, err
+	}
+	members, err := cluster.MembersTLS(ctx, c.config)
 	if err != nil {
 		return operation.Outcome{}, cli.UsageError(err)
 	}
@@ -58,14 +74,14 @@ func (c *Command) Recover(ctx context.Context) (operation.Outcome, error) {
 
 // Restore runs [operation.Restore]. The location names a snapshot or another archive, or is empty.
 func (c *Command) Restore(ctx context.Context, q operation.RestoreRequest, location string) (operation.Outcome, error) {
-	members, _ := cluster.MembersTLS(ctx, c.Config) // without them, the members only take longer to stop
+	members, _ := cluster.MembersTLS(ctx, c.config) // without them, the members only take longer to stop
 	q.Yes = c.Terminal.Yes
 	if c.Stream != nil {
 		defer c.Stream.Close()
 		location = c.Stream.Name
 	}
 	return c.run(ctx, members, func(ctx context.Context, p operation.Ports, h *host) (operation.Outcome, error) {
-		if location == "" || sameArchive(location, c.Config.Archive) {
+		if location == "" || sameArchive(location, c.config.Archive) {
 			return operation.Restore(ctx, p, q)
 		}
 		if q.Kept {
@@ -82,28 +98,27 @@ func (c *Command) Restore(ctx context.Context, q operation.RestoreRequest, locat
 func (c *Command) run(ctx context.Context, members *tls.Config, do func(context.Context, operation.Ports, *host) (operation.Outcome, error)) (operation.Outcome, error) {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP) // staged data is deleted if the terminal closes
 	defer stop()
-	claim, err := connect.Claim(c.Config, c.Cluster)
+	claim, err := connect.Claim(c.config, c.name)
 	if err != nil {
 		return operation.Outcome{}, err
 	}
-	etcd := etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(members), Attempt: 3 * time.Second, Change: time.Minute})
-	defer etcd.Close()
-	h := &host{config: c.Config, version: c.Version, dir: datadir.Peek(c.Config.DataDir)}
-	peers, disk := peerport.New(peerport.Config{Port: c.Config.PeerPort, TLS: c.Config.TLS.LatePeer()}), h.Disk()
-	peers.PermitHTTP(c.Config.HasAuthority() && disk.Encryption.PlainClients())
+	etcd := c.Cluster.DialWithin(3*time.Second, members)
+	h := &host{cluster: c.Cluster, config: c.config, version: c.Version, dir: datadir.Peek(c.config.DataDir)}
+	peers, disk := peerport.New(peerport.Config{Port: c.config.PeerPort, TLS: c.config.TLS.LatePeer()}), h.Disk()
+	peers.PermitHTTP(c.config.HasAuthority() && disk.Encryption.PlainClients())
 	terminal := &person{c.Terminal, ui.Progress(ctx), func(what string) { ui.WaitsFor(ctx, what) }}
 	p := operation.Ports{
-		Name: c.Cluster, PeerPort: c.Config.PeerPort, PeerTLS: c.Config.TLS.Peers.Cert != "",
-		Claim: claim, Regions: connect.Regions(c.Config, nil), AllRegions: len(c.Config.ActiveRegions) > 0, AbandonSilent: c.AbandonSilent,
+		Name: c.name, PeerPort: c.config.PeerPort, PeerTLS: c.config.TLS.Peers.Cert != "",
+		Claim: claim, Regions: connect.Regions(c.config, nil), AllRegions: len(c.config.ActiveRegions) > 0, AbandonSilent: c.AbandonSilent,
 		Etcd: etcd, Peers: peers, Copies: h.copies, Host: h, Person: terminal, Clock: archive.SystemClock{}, Parallel: clusterview.Parallel,
-		ClientURL: func(address string) string { return cluster.ClientURL(c.Config, address) },
+		ClientURL: func(address string) string { return cluster.ClientURL(c.config, address) },
 	}
 	if p.Regions == nil {
 		here := &awsclient.Clients{}
 		p.Regions = []effects.Region{{EC2: here, AutoScaling: here}}
 	}
-	if c.Config.Archive != "" {
-		p.Archive = connect.LateArchive(c.Config.Archive, c.Config.ArchiveKey)
+	if c.config.Archive != "" {
+		p.Archive = connect.LateArchive(c.config.Archive, c.config.ArchiveKey)
 	}
 	outcome, err := do(ctx, p, h)
 	return outcome, explain(ctx, err)

@@ -15,7 +15,7 @@ import (
 )
 
 // Run previews or applies a revert. It builds the old snapshot in a directory.
-func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, store archive.Store, dir string, r operation.RevertRequest) error {
+func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Keyspace, store archive.Store, dir string, r operation.RevertRequest) error {
 	r.Target.Live = etcd
 	out := &printer{out: t.Out, errOut: t.Err, request: r, at: r.At}
 	oldKeys := func(ctx context.Context, p *archive.Plan, selected func(string) bool, use func(operation.RevertKeys) error) error {

@@ -118,7 +118,7 @@ func readMember(ctx context.Context, c *command.Call, use func(*io.SectionReader
 		return err
 	}
 	who := "this machine"
-	if daemon, err := cluster.AskDaemon(ctx, &settings); err == nil && daemon.Instance != "" {
+	if daemon, err := c.Daemon(ctx); err == nil && daemon.Instance != "" {
 		who = daemon.Instance
 	}
 	c.Say(fmt.Sprintf("read revision %d from the disk of %s", saved.Revision, who))

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/look"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/files"
@@ -34,7 +33,9 @@ func Save(ctx context.Context, c *command.Call, from []string, target archive.Ta
 	if err != nil {
 		return nil, err
 	}
-	target.Live = c.Live(from)
+	if len(from) == 0 { // another archive need not be this instance's
+		target.Live = c.Live()
+	}
 	// Each step of a build is a valid database, so only the finished one is written to the output.
 	build := func(p *archive.Plan) error {
 		built, err := p.BuildUnnamed(ctx, out.Dir(), ui.Progress(ctx))
@@ -48,10 +49,9 @@ func Save(ctx context.Context, c *command.Call, from []string, target archive.Ta
 	plan, err := archive.Rebuild(ctx, store, target, build)
 	if endsEarlier(err) && target.Live == nil {
 		// An idle cluster and a dead writer leave the same archive. Only the cluster can tell.
-		if etcd, failed := (&cluster.EtcdFlags{Dir: out.Dir()}).Open(ctx, c.Target); failed != nil {
+		if etcd, failed := c.Keyspace(ctx); failed != nil {
 			err = fmt.Errorf("%w; cannot check whether the cluster was idle: %s", err, failed.Error())
 		} else {
-			defer etcd.Close()
 			target.Live = etcd
 			plan, err = archive.Rebuild(ctx, store, target, build)
 		}
@@ -102,14 +102,7 @@ func Current(ctx context.Context, c *command.Call) (none archive.Target, err err
 	if err != nil {
 		return none, err
 	}
-	observer, err := c.Observe(ctx)
-	if settings, _ := c.Config(); c.Stack != nil && c.Stack.HasRoute(ctx, &settings) {
-		observer = nil
-	}
-	if err != nil {
-		return none, err
-	}
-	now, err := look.Now(c.Target).Through(ctx, observer)
+	now, err := cluster.Ask(ctx, c.Cluster, c.PositionQuery())
 	if err != nil {
 		return none, err
 	}

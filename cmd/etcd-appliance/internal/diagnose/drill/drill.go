@@ -22,7 +22,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
-	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -32,6 +31,7 @@ const lookEvery = 2 * time.Second
 
 // Options describe a drill.
 type Options struct {
+	*clusterview.Watcher
 	Config     *config.Config // with the name of the hosted zone
 	AWS        aws.Config
 	Groups     cluster.Groups
@@ -52,7 +52,6 @@ type Options struct {
 // Drill is a drill from its checks to its report.
 type Drill struct {
 	Options
-	*clusterview.Watcher
 
 	size     int
 	version  string
@@ -66,10 +65,6 @@ type Drill struct {
 // New starts to watch the cluster, until [Drill.Close].
 func New(o Options) *Drill {
 	c, d := o.Config, &Drill{Options: o}
-	d.Watcher = clusterview.New(clusterview.Target{
-		Groups: o.Groups.Views(), DNS: o.Nameserver, Cluster: c.ClusterName, Zone: c.HostedZone, Bucket: c.Bucket, S3: &awsclient.Clients{},
-		TLS: o.TLS, ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress,
-	})
 	d.client = client{
 		url: cluster.ClientURL(c, c.ClusterName+"."+strings.TrimSuffix(c.HostedZone, ".")), tls: o.TLS,
 		prefix: Prefix + strconv.FormatInt(time.Now().Unix(), 10) + "/",
@@ -90,7 +85,6 @@ func New(o Options) *Drill {
 func (d *Drill) Close() {
 	d.stop()
 	d.watching.Wait()
-	d.Watcher.Close()
 }
 
 // Check returns why the drill must not start. It changes nothing.

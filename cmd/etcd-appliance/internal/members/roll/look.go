@@ -20,17 +20,17 @@ func minorOf(version string) states.MinorVersion {
 }
 
 // running lists the instances in service that run this minor.
-func (l *Look) running(minor states.MinorVersion) []clusterview.Instance {
+func running(l *clusterview.View, minor states.MinorVersion) []clusterview.Instance {
 	return slices.DeleteFunc(l.InService(), func(i clusterview.Instance) bool { return minorOf(i.Etcd.Version) != minor })
 }
 
 // notRunning lists the other instances in service.
-func (l *Look) notRunning(minor states.MinorVersion) []clusterview.Instance {
+func notRunning(l *clusterview.View, minor states.MinorVersion) []clusterview.Instance {
 	return slices.DeleteFunc(l.InService(), func(i clusterview.Instance) bool { return minorOf(i.Etcd.Version) == minor })
 }
 
 // incomplete returns the first request of the look that failed.
-func (l *Look) incomplete() error {
+func incomplete(l *clusterview.View) error {
 	switch {
 	case len(l.Errors) > 0:
 		return l.Errors[0]
@@ -42,8 +42,8 @@ func (l *Look) incomplete() error {
 
 // unsettled returns why no instance may be changed now: the look is incomplete, a member is being upgraded, or the cluster is not
 // healthy.
-func (l *Look) unsettled() error {
-	if err := l.incomplete(); err != nil {
+func unsettled(l *clusterview.View) error {
+	if err := incomplete(l); err != nil {
 		return err
 	}
 	if l.Lock.Owner != "" {
@@ -52,13 +52,13 @@ func (l *Look) unsettled() error {
 	return l.Settled(l.Desired)
 }
 
-func (l *Look) halted() error {
+func halted(l *clusterview.View) error {
 	return fmt.Errorf("the upgrade to etcd %s failed on %s and is halted: %s (remove the cause, run etcd-appliance unlock, then run roll again)",
 		l.Halt.To, l.Halt.Owner, cmp.Or(l.Halt.Why, "unknown cause"))
 }
 
-// voters returns the names of the voters, from the longest member list that a server reports.
-func (l *Look) voters() map[string]bool {
+// votersOf returns the names of the voters, from the longest member list that a server reports.
+func votersOf(l *clusterview.View) map[string]bool {
 	var longest []clusterview.Member
 	for _, i := range l.Instances {
 		if len(i.Etcd.Members) > len(longest) {
@@ -75,7 +75,7 @@ func (l *Look) voters() map[string]bool {
 }
 
 // next returns the instance to replace next: the oldest follower, and the leader last, because its termination causes an election.
-func next(l *Look, left []clusterview.Instance) clusterview.Instance {
+func next(l *clusterview.View, left []clusterview.Instance) clusterview.Instance {
 	leader, _ := l.Leader()
 	for _, i := range left {
 		if i.ID != leader.ID {
@@ -86,7 +86,7 @@ func next(l *Look, left []clusterview.Instance) clusterview.Instance {
 }
 
 // fingerprint returns everything that counts as progress if it changes.
-func (l *Look) fingerprint() string {
+func fingerprint(l *clusterview.View) string {
 	var b strings.Builder
 	for _, i := range l.Instances {
 		fmt.Fprintf(&b, "%s %s %s %s %t %t %x\n", i.ID, i.State, i.Lifecycle, i.Etcd.Version, i.Etcd.Serves, i.Etcd.Learner, i.Etcd.MemberID)

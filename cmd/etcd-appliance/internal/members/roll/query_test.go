@@ -11,28 +11,30 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
-	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // fromLaptop returns the options of a roll that sees the cluster only through instances with these options.
 // Their release does not encrypt.
 func (c *group) fromLaptop(there Options) Options {
 	o := c.options(true)
-	o.Look, o.Locks, o.Observer = nil, nil, &relay.Observer{Instance: "i-2", HasNoData: true}
-	o.Observer.Instances = func(context.Context) (ids []string, _ error) {
+	observer := &relay.Observer{Instance: "i-2", HasNoData: true}
+	remote := &cluster.Cluster{Stack: &cluster.Stack{}, Relay: observer}
+	o.Look, _ = remote.Servers(context.Background()) // through an instance, it cannot fail
+	observer.Instances = func(context.Context) (ids []string, _ error) {
 		for _, i := range c.Instances {
 			ids = append(ids, i.ID)
 		}
 		return ids, nil
 	}
-	o.Observer.Shell = func(ctx context.Context, instance, _ string) (string, error) {
+	observer.Shell = func(ctx context.Context, instance, _ string) (string, error) {
 		if slices.Contains(c.terminated, instance) {
 			return "", errors.New("InvalidInstanceId")
 		}
 		var packed bytes.Buffer
 		out := gzip.NewWriter(&packed)
-		err := errors.Join(Respond(ctx, &there, out, "look"), out.Close())
+		err := errors.Join(relay.Respond(ctx, out, "look", there.Look.Query()), out.Close())
 		return "plain:" + base64.StdEncoding.EncodeToString(packed.Bytes()), err
 	}
 	return o
@@ -46,21 +48,17 @@ func TestReplace_OutlivesTheInstanceThatObserves(t *testing.T) {
 }
 
 func TestLook_KeepsEveryObstacleThroughAnInstance(t *testing.T) {
-	for want, spoil := range map[string]func(*group, *Options){
-		"refused":   func(c *group, _ *Options) { c.Instances[2].Etcd.Err = errors.New("refused") },
-		"throttled": func(c *group, _ *Options) { c.Errors = []error{errors.New("throttled")} },
-		"i-owner":   func(c *group, _ *Options) { c.lock.Owner = "i-owner" },
-		"timeout": func(_ *group, o *Options) {
-			o.Locks = func(context.Context, []string) (lock, halt states.UpgradeLock, err error) {
-				return lock, halt, errors.New("timeout")
-			}
-		},
+	for want, spoil := range map[string]func(*group){
+		"refused":   func(c *group) { c.Instances[2].Etcd.Err = errors.New("refused") },
+		"throttled": func(c *group) { c.Errors = []error{errors.New("throttled")} },
+		"i-owner":   func(c *group) { c.lock.Owner = "i-owner" },
+		"timeout":   func(c *group) { c.LockErr = errors.New("timeout") },
 	} {
 		c := newCluster("3.6.1", "3.6.1", "3.6.1")
 		there := c.options(true)
-		spoil(c, &there)
+		spoil(c)
 		here := c.fromLaptop(there)
-		if err := here.look(t.Context()).unsettled(); err == nil || !strings.Contains(err.Error(), want) {
+		if err := unsettled(here.Look(t.Context())); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
@@ -69,16 +67,16 @@ func TestLook_KeepsEveryObstacleThroughAnInstance(t *testing.T) {
 func TestWatch_NoticesLostQuorumThroughAnInstance(t *testing.T) {
 	c, clock := newCluster("3.6.1", "3.6.1", "3.6.1"), time.Now()
 	o := c.fromLaptop(c.options(true))
-	w := newWatch(o.look(t.Context()))
+	w := newWatch(o.Look(t.Context()))
 	w.now = func() time.Time { return clock }
 	for n := range c.Instances {
 		c.Instances[n].Etcd.Serves = false
 	}
-	if err := w.anomaly(o.look(t.Context()), ""); err != nil {
+	if err := w.anomaly(o.Look(t.Context()), ""); err != nil {
 		t.Fatal(err)
 	}
 	clock = clock.Add(2 * quorumTimeout)
-	if err := w.anomaly(o.look(t.Context()), ""); err == nil || !strings.Contains(err.Error(), "no quorum") {
+	if err := w.anomaly(o.Look(t.Context()), ""); err == nil || !strings.Contains(err.Error(), "no quorum") {
 		t.Error(err)
 	}
 }

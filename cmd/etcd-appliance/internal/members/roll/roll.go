@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/wait"
@@ -32,12 +32,7 @@ type Options struct {
 	// StepTimeout is the longest time without progress.
 	StepTimeout time.Duration
 
-	// Look observes the cluster once.
-	Look func(context.Context) *clusterview.View
-	// Locks reads the records of the upgrade lock and of a halted upgrade through any of the client URLs.
-	Locks func(ctx context.Context, endpoints []string) (lock, halt states.UpgradeLock, err error)
-	// Observer, if set, runs Look and Locks on an instance instead.
-	Observer *relay.Observer
+	Look cluster.Look
 	// Want configures the minor that the instances of the group are to run. It is called once, unless Replace is set.
 	Want func(ctx context.Context, minor states.MinorVersion) error
 	// IsTaggedOtherwise says that the group's tag names another version than To, which Want replaces.
@@ -57,7 +52,7 @@ type Options struct {
 
 // Picture is the state of a roll at one moment.
 type Picture struct {
-	Look
+	*clusterview.View
 	Began   time.Time
 	Doing   string        // what the roll does or waits for
 	Current string        // instance that is being replaced; empty for none
@@ -65,11 +60,13 @@ type Picture struct {
 	Left    time.Duration // estimate; 0 if unknown
 }
 
-// Look is one observation of the cluster, with the upgrade lock and the halted upgrade that its members store.
-type Look struct {
-	*clusterview.View
-	Lock, Halt states.UpgradeLock
-	LockErr    error // why Lock and Halt could not be read
+// Changes reports whether a roll would set the tag or terminate an instance. With an error, it may.
+func Changes(ctx context.Context, o *Options) (bool, error) {
+	now := o.Look(ctx)
+	if len(now.Errors) > 0 {
+		return true, fmt.Errorf("which version the instances run: %w", now.Errors[0])
+	}
+	return len(now.InService()) == 0 || len(notRunning(now, o.To)) > 0 || o.IsTaggedOtherwise, nil
 }
 
 // Run rolls until every instance runs the wanted minor and the cluster is healthy. It stops when ctx ends, or at the first anomaly, which
@@ -94,25 +91,25 @@ func (o *Options) say(line string) {
 
 // TakeBack configures the group for the minor that all members still run, and returns that.
 // tagged are the values of the groups' version tags.
-func TakeBack(ctx context.Context, o Options, t *ui.Terminal, tagged []string) (running states.MinorVersion, err error) {
+func TakeBack(ctx context.Context, o Options, t *ui.Terminal, tagged []string) (common states.MinorVersion, err error) {
 	observe := func(ctx context.Context) (rollout.State, error) {
-		now := o.look(ctx)
+		now := o.Look(ctx)
 		state := rollout.State{IsLocked: now.Lock.Owner != ""}
 		for _, i := range now.InService() {
 			if minor := minorOf(i.Etcd.Version); minor.Known() {
-				state.Members, running = append(state.Members, minor.String()), cmp.Or(running, minor)
+				state.Members, common = append(state.Members, minor.String()), cmp.Or(common, minor)
 			}
 		}
-		return state, now.incomplete()
+		return state, incomplete(now)
 	}
 	if _, err := observe(ctx); err != nil {
-		return running, err
+		return common, err
 	}
 	r := o.rollout()
-	r.Tag = func(ctx context.Context, _ map[string]string) error { return o.Want(ctx, running) }
-	return running, r.TakeBack(ctx, t, rollout.Undo{
-		Had: running.String(), Tags: map[string]string{effects.VersionTag: running.String()},
-		IsPending: o.wantsOther(ctx, running, tagged), Observe: observe,
+	r.Tag = func(ctx context.Context, _ map[string]string) error { return o.Want(ctx, common) }
+	return common, r.TakeBack(ctx, t, rollout.Undo{
+		Had: common.String(), Tags: map[string]string{effects.VersionTag: common.String()},
+		IsPending: o.wantsOther(ctx, common, tagged), Observe: observe,
 	})
 }
 
@@ -180,17 +177,17 @@ type roller struct {
 
 // prepare waits for a complete look, checks the requirements of a roll, and starts it.
 func (r *roller) prepare(ctx context.Context) error {
-	now := r.look(ctx)
-	for end := time.Now().Add(30 * time.Second); now.incomplete() != nil; now = r.look(ctx) {
+	now := r.Look(ctx)
+	for end := time.Now().Add(30 * time.Second); incomplete(now) != nil; now = r.Look(ctx) {
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case len(now.Errors) == 0 && len(now.InService()) == 0:
 			return errors.New("the group has no instance in service; check its name and its region")
 		case time.Now().After(end):
-			return fmt.Errorf("cannot observe the cluster: %w", now.incomplete())
+			return fmt.Errorf("cannot observe the cluster: %w", incomplete(now))
 		}
-		r.show(now, "retrying the cluster check: "+now.incomplete().Error())
+		r.show(now, "retrying the cluster check: "+incomplete(now).Error())
 		if err := wait.Sleep(ctx, r.Pause); err != nil {
 			return err
 		}
@@ -198,7 +195,7 @@ func (r *roller) prepare(ctx context.Context) error {
 	if err := r.blocked(now); err != nil {
 		return err
 	}
-	r.begun = len(now.running(r.To))
+	r.begun = len(running(now, r.To))
 	r.watch = newWatch(now)
 	isDone := r.begun == len(now.InService())
 	if r.Replace && isDone {
@@ -214,12 +211,12 @@ func (r *roller) prepare(ctx context.Context) error {
 }
 
 // blocked returns why the roll cannot start.
-func (r *roller) blocked(now *Look) error {
+func (r *roller) blocked(now *clusterview.View) error {
 	switch {
 	case now.Desired < 3: // not the instances in service: a hook may hold the replacement of an interrupted roll
 		return fmt.Errorf("a cluster of %d cannot be upgraded without downtime: resize it to 3 first", now.Desired)
 	case now.Halt.Owner != "":
-		return now.halted()
+		return halted(now)
 	case now.Claim.State == "":
 		return errors.New("the cluster's claim is not found: check --cluster-name, and --hosted-zone or --bucket")
 	}
@@ -241,18 +238,19 @@ func (r *roller) blocked(now *Look) error {
 
 // step changes the next thing, if the cluster is ready for it.
 func (r *roller) step(ctx context.Context) (rollout.Progress, error) {
-	now := r.look(ctx)
+	now := r.Look(ctx)
 	if err := cmp.Or(ctx.Err(), r.watch.anomaly(now, r.current)); err != nil {
 		return rollout.Progress{}, err
 	}
-	left, unsettled := now.notRunning(r.To), now.unsettled()
+	left := notRunning(now, r.To)
+	obstacle := unsettled(now)
 	p := rollout.Progress{
-		Mark:    now.fingerprint() + r.current,
-		Waiting: cmp.Or(unsettled, fmt.Errorf("%d of %d instances run etcd %s", len(now.running(r.To)), len(now.InService()), r.To)),
+		Mark:    fingerprint(now) + r.current,
+		Waiting: cmp.Or(obstacle, fmt.Errorf("%d of %d instances run etcd %s", len(running(now, r.To)), len(now.InService()), r.To)),
 	}
 	switch {
-	case unsettled != nil:
-		r.show(now, fmt.Sprintf("waiting: %v", unsettled))
+	case obstacle != nil:
+		r.show(now, fmt.Sprintf("waiting: %v", obstacle))
 	case len(left) == 0:
 		r.current, p.Done = "", true
 		r.show(now, "every instance runs etcd "+r.To.String())
@@ -271,19 +269,19 @@ func (r *roller) step(ctx context.Context) (rollout.Progress, error) {
 }
 
 // replaced reports whether another member runs the wanted minor since the last instance was terminated.
-func (r *roller) replaced(now *Look) bool {
+func (r *roller) replaced(now *clusterview.View) bool {
 	i, _ := now.Instance(r.current)
-	return i.Lifecycle == "" && len(now.running(r.To)) > r.done
+	return i.Lifecycle == "" && len(running(now, r.To)) > r.done
 }
 
 // mayLose returns why the next instance must stay, or another that the roll would terminate later. The
 // quorum survives, because the cluster is settled and has at least three voters.
-func (r *roller) mayLose(ctx context.Context, now *Look, next clusterview.Instance) error {
+func (r *roller) mayLose(ctx context.Context, now *clusterview.View, next clusterview.Instance) error {
 	var daemons []status.Status
 	if r.Daemons != nil {
 		daemons = r.Daemons(ctx)
 	}
-	for _, in := range now.notRunning(r.To) {
+	for _, in := range notRunning(now, r.To) {
 		unchecked, objection := status.MayDiscard(in.ID, status.Newest(in.ID, daemons))
 		if objection != nil {
 			return objection
@@ -296,8 +294,8 @@ func (r *roller) mayLose(ctx context.Context, now *Look, next clusterview.Instan
 }
 
 // replace terminates one instance.
-func (r *roller) replace(ctx context.Context, now *Look, old clusterview.Instance) error {
-	r.current, r.done = old.ID, len(now.running(r.To))
+func (r *roller) replace(ctx context.Context, now *clusterview.View, old clusterview.Instance) error {
+	r.current, r.done = old.ID, len(running(now, r.To))
 	r.show(now, "terminating "+old.ID)
 	if err := r.Terminate(ctx, old.ID); err != nil {
 		return fmt.Errorf("terminate %s: %w", old.ID, err)
@@ -306,32 +304,13 @@ func (r *roller) replace(ctx context.Context, now *Look, old clusterview.Instanc
 	return nil
 }
 
-func (o *Options) look(ctx context.Context) *Look {
-	if o.Observer != nil {
-		return o.lookThroughInstance(ctx)
-	}
-	now := &Look{View: o.Look(ctx)}
-	var endpoints []string
-	for _, i := range now.InService() {
-		if i.Etcd.Serves {
-			endpoints = append(endpoints, i.Etcd.URL)
-		}
-	}
-	if len(endpoints) == 0 {
-		now.LockErr = errors.New("no member is serving")
-		return now
-	}
-	now.Lock, now.Halt, now.LockErr = o.Locks(ctx, endpoints)
-	return now
-}
-
-func (r *roller) show(now *Look, doing string) {
+func (r *roller) show(now *clusterview.View, doing string) {
 	if r.Show == nil {
 		return
 	}
-	p := &Picture{Look: *now, Began: r.began, Doing: doing, Current: r.current, Done: len(now.running(r.To))}
+	p := &Picture{View: now, Began: r.began, Doing: doing, Current: r.current, Done: len(running(now, r.To))}
 	if steps := p.Done - r.begun; steps > 0 {
-		p.Left = time.Since(r.began) / time.Duration(steps) * time.Duration(len(now.notRunning(r.To)))
+		p.Left = time.Since(r.began) / time.Duration(steps) * time.Duration(len(notRunning(now, r.To)))
 	}
 	r.Show(p)
 }

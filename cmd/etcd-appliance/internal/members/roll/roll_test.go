@@ -52,6 +52,8 @@ func (c *group) look(context.Context) *clusterview.View {
 		f()
 	}
 	v := c.View
+	v.Lock = c.lock
+	v.Halt = c.halt
 	v.Instances = slices.Clone(c.Instances)
 	v.DNS = clusterview.DNS{SRV: map[string][]string{}}
 	v.Claim = clusterview.Claim{State: "formed", ClusterID: 0xc}
@@ -78,7 +80,6 @@ func (c *group) drop(id string) {
 func (c *group) options(replace bool) Options {
 	return Options{
 		To: v37, Replace: replace, StepTimeout: time.Minute, Look: c.look,
-		Locks: func(context.Context, []string) (lock, halt states.UpgradeLock, err error) { return c.lock, c.halt, nil },
 		Want: func(_ context.Context, minor states.MinorVersion) error {
 			c.wanted = minor
 			for n := range c.Instances {
@@ -191,8 +192,9 @@ func TestRun_StopsAtAnomaly(t *testing.T) {
 			}
 			o := c.options(x.replace)
 			if x.versions == nil {
-				o.Locks = func(context.Context, []string) (lock, halt states.UpgradeLock, err error) { return }
-				o.Look = func(context.Context) *clusterview.View { return &clusterview.View{} }
+				o.Look = func(context.Context) *clusterview.View {
+					return &clusterview.View{LockErr: errors.New("no member is serving")}
+				}
 			}
 			if err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), x.want) {
 				t.Errorf("%v, want %q", err, x.want)
@@ -227,12 +229,12 @@ func TestRun_EndsWithItsContext(t *testing.T) {
 
 func TestWatch_ReportsOnlyLastingAnomalies(t *testing.T) {
 	c := newCluster("3.6.1", "3.6.1", "3.6.1")
-	w := newWatch(&Look{View: c.look(t.Context())})
+	w := newWatch(c.look(t.Context()))
 	clock := time.Now()
 	w.now = func() time.Time { return clock }
 	look := func(after time.Duration) error {
 		clock = clock.Add(after)
-		return w.anomaly(&Look{View: c.look(t.Context())}, "")
+		return w.anomaly(c.look(t.Context()), "")
 	}
 	serve := func(which ...bool) {
 		for n, s := range which {
@@ -259,7 +261,8 @@ func TestWatch_ReportsOnlyLastingAnomalies(t *testing.T) {
 
 func TestTable_ShowsInstancesAndProgress(t *testing.T) {
 	c := newCluster("3.6.1", "3.7.0", "3.6.1")
-	p := &Picture{Look: Look{View: c.look(t.Context()), Lock: states.UpgradeLock{Owner: "i-3", From: v36, To: v37}}, Began: time.Now(), Done: 1, Left: 40 * time.Second, Doing: "waiting"}
+	c.lock = states.UpgradeLock{Owner: "i-3", From: v36, To: v37}
+	p := &Picture{View: c.look(t.Context()), Began: time.Now(), Done: 1, Left: 40 * time.Second, Doing: "waiting"}
 	for _, want := range []string{
 		"to etcd 3.7: 1 of 3, 00:00, about 40s left", "i-1                  10.0.0.1", "leader", "i-2", "done", "upgrading etcd",
 		"DNS           correct: 10.0.0.1 10.0.0.2 10.0.0.3", "upgrade lock  held by i-3, from 3.6 to 3.7", "now           waiting",

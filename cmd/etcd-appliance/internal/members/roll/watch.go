@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -26,7 +27,7 @@ type watch struct {
 	now     func() time.Time
 }
 
-func newWatch(l *Look) watch {
+func newWatch(l *clusterview.View) watch {
 	w := watch{desired: l.Desired, known: map[string]bool{}, ended: map[string]bool{}, since: map[string]time.Time{}, now: time.Now}
 	if ids := l.ClusterIDs(); len(ids) == 1 {
 		w.cluster = ids[0]
@@ -38,9 +39,9 @@ func newWatch(l *Look) watch {
 func (w *watch) expect(instance string) { w.ended[instance] = true }
 
 // anomaly returns why the roll must stop.
-func (w *watch) anomaly(l *Look, current string) error {
+func (w *watch) anomaly(l *clusterview.View, current string) error {
 	if l.Halt.Owner != "" {
-		return l.halted()
+		return halted(l)
 	}
 	for _, id := range l.ClusterIDs() {
 		if w.cluster != 0 && id != w.cluster {
@@ -63,7 +64,7 @@ func (w *watch) anomaly(l *Look, current string) error {
 }
 
 // vanished returns an instance that is no longer in service although the roll has not terminated it.
-func (w *watch) vanished(l *Look) string {
+func (w *watch) vanished(l *clusterview.View) string {
 	var service []string
 	for _, i := range l.InService() {
 		service = append(service, i.ID)
@@ -83,8 +84,8 @@ func (w *watch) vanished(l *Look) string {
 }
 
 // unhealthy returns an error if the cluster has no quorum, or if a voter is down that is neither upgraded nor replaced.
-func (w *watch) unhealthy(l *Look, current string) error {
-	voters := l.voters()
+func (w *watch) unhealthy(l *clusterview.View, current string) error {
+	voters := votersOf(l)
 	serve, down := 0, ""
 	for _, i := range l.InService() {
 		switch {

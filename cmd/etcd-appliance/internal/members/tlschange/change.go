@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -13,13 +14,11 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
-	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -27,67 +26,58 @@ import (
 type Flags struct {
 	cancel      bool
 	stepTimeout time.Duration
-	also        []string // groups in other regions, as region=name
-	members     cluster.Flags
 }
 
 // Add adds the flags.
 func (f *Flags) Add(flags *pflag.FlagSet) {
-	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout, &f.also)
-	f.members.Add(flags, config.Usage{"group", "Auto Scaling group name (default: this instance's)"})
+	rollout.AddFlags(flags, &f.cancel, &f.stepTimeout)
+	cluster.AddMembers(flags, config.Usage{"group", "Auto Scaling group name (default: this instance's)"})
 }
 
 func (f *Flags) config(ctx context.Context, call *command.Call) (config.Config, error) {
-	c, err := f.members.Config(call.Target)
-	if err == nil {
-		err = cluster.NeedGroup(ctx, &c)
+	if _, err := call.Groups(ctx); err != nil {
+		return config.Config{}, err
 	}
-	return c, err
+	return call.MemberConfig()
 }
 
 // change changes how a running cluster uses TLS: it sets tags of the groups, which the daemons read, and shows the progress.
 type change struct {
-	observer  *relay.Observer // if set, it replaces etcd and endpoints
-	etcd      effects.Etcd
-	endpoints []string
-	groups    cluster.Groups
-	rollout   rollout.Rollout
+	cluster *cluster.Cluster
+	// connect is called by the first query that runs on this machine.
+	connect func() (etcd effects.Etcd, endpoints []string, err error)
+	groups  cluster.Groups
+	rollout rollout.Rollout
 	*ui.Terminal
 
-	inspect func(context.Context, *states.Member) string // says how a member uses TLS
-	shown   map[string]string                            // the same, by member
+	inspect func(*clusterview.Server) string // says how a member uses TLS
+	shown   map[string]string                // the same, by member
 }
 
-// begin finds the groups and the members. The caller calls end after the change.
-func (s *change) begin(ctx context.Context, call *command.Call, c *config.Config, f *Flags, usesTLS bool) (end func(), err error) {
-	if s.groups, err = cluster.OpenGroups(ctx, c.Group, f.also); err != nil {
-		return nil, err
+// begin finds the groups. Its client of the members has a certificate from these settings, unless they are nil.
+func (s *change) begin(ctx context.Context, call *command.Call, f *Flags, signer *config.Config) (err error) {
+	if s.groups, err = call.Groups(ctx); err != nil {
+		return err
 	}
 	if _, err := s.groups.Describe(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	s.Terminal, s.shown = call.Terminal, map[string]string{}
-	s.rollout = rollout.Rollout{
-		Tag: s.order, Daemons: rollout.Daemons(c, s.groups, call.Observer == nil), Say: s.Say,
-		Timeout: f.stepTimeout, Pause: time.Second,
-	}
-	if s.observer = call.Observer; s.observer != nil {
-		return func() {}, nil
-	}
-	var client tlsfiles.Source
-	if usesTLS {
-		tls, err := cluster.ClientTLS(ctx, c)
-		if err != nil {
-			return nil, err
+	s.cluster = call.Cluster
+	s.Terminal = call.Terminal
+	s.shown = map[string]string{}
+	s.rollout = rollout.Rollout{Tag: s.order, Daemons: call.Daemons, Say: s.Say, Timeout: f.stepTimeout, Pause: time.Second}
+	dial := sync.OnceValues(func() (*cluster.Etcd, error) {
+		if signer == nil {
+			return call.DialGroups(ctx, s.groups, nil), nil
 		}
-		client = tlsfiles.Fixed(tls)
+		identity, err := cluster.ClientTLS(ctx, signer)
+		return call.DialGroups(ctx, s.groups, identity), err
+	})
+	s.connect = func() (effects.Etcd, []string, error) {
+		etcd, err := dial()
+		return etcd, etcd.Endpoints, err
 	}
-	if s.endpoints = f.members.Endpoints; len(s.endpoints) == 0 {
-		s.endpoints = s.groups.Members(ctx, c, client != nil)
-	}
-	etcd := etcdv3.New(etcdv3.Config{TLS: client})
-	s.etcd = etcd
-	return etcd.Close, nil
+	return nil
 }
 
 // confirmed asks for confirmation of the plan that was shown.
@@ -101,14 +91,14 @@ func (s *change) order(ctx context.Context, tags map[string]string) error {
 		return err
 	}
 	fmt.Fprintln(s.Out, "The group's tags are set.")
-	_, err := s.announcement().Through(ctx, s.observer)
+	_, err := cluster.Ask(ctx, s.cluster, s.announcement())
 	cluster.WarnUnannounced(s.Out, err)
 	return nil
 }
 
 // look reads the member list, and shows each member whose use of TLS has changed.
 func (s *change) look(ctx context.Context) ([]states.Member, error) {
-	list, err := s.members().Through(ctx, s.observer)
+	list, err := cluster.Ask(ctx, s.cluster, s.members())
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +119,7 @@ func (s *change) look(ctx context.Context) ([]states.Member, error) {
 func (s *change) apply(ctx context.Context, tags map[string]string, done func([]states.Member) bool) error {
 	err := s.rollout.Run(ctx, tags, func(ctx context.Context) (rollout.Progress, error) {
 		members, err := s.look(ctx)
-		records, lockErr := s.locks().Through(ctx, s.observer)
+		records, lockErr := cluster.Ask(ctx, s.cluster, s.locks())
 		p := rollout.Progress{Mark: fmt.Sprint(s.shown), Waiting: cmp.Or(err, lockErr)}
 		p.Done = p.Waiting == nil && records.Lock.Owner == "" && done(members)
 		if halted := records.Halt; !p.Done && lockErr == nil && halted.Owner != "" {
@@ -151,7 +141,7 @@ func (s *change) apply(ctx context.Context, tags map[string]string, done func([]
 func (s *change) takeBack(ctx context.Context, had string, tags map[string]string, isPending bool) error {
 	observe := func(ctx context.Context) (state rollout.State, err error) {
 		members, err := s.look(ctx)
-		records, lockErr := s.locks().Through(ctx, s.observer)
+		records, lockErr := cluster.Ask(ctx, s.cluster, s.locks())
 		for i := range members {
 			if has := s.shown[members[i].Key()]; has != "" { // a member that is down may be why the change waits
 				state.Members = append(state.Members, has)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
@@ -31,7 +32,7 @@ func dropsKey(members []states.Member, after states.Trust) bool {
 // checkLockouts shows which applications lose access when the members trust only these keys. It
 // returns an error if --yes would confirm that unread.
 func (r *rekeyer) checkLockouts(ctx context.Context, after states.Trust) error {
-	certificates, err := r.certificates().Through(ctx, r.observer)
+	certificates, err := cluster.Ask(ctx, r.cluster, r.certificates())
 	var warnings []string
 	if err != nil {
 		warnings = append(warnings, fmt.Sprintf("cannot check which applications have renewed: %v", err))

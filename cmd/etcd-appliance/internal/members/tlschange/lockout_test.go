@@ -16,6 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -28,7 +29,11 @@ type rotatingEtcd struct {
 }
 
 func (e *rotatingEtcd) Members(context.Context, []string) (effects.EtcdMembers, error) {
-	return effects.EtcdMembers{Members: []states.Member{{ID: 1, Name: "i-a", Trust: e.trust, Encryption: states.PeersEncrypted}}}, nil
+	return effects.EtcdMembers{Members: []states.Member{{ID: 1, Name: "i-a", ClientURL: "https://10.0.0.1:2379", Encryption: states.PeersEncrypted}}}, nil
+}
+
+func (e *rotatingEtcd) Status(context.Context, string) (effects.EtcdStatus, error) {
+	return effects.EtcdStatus{MemberID: 1, Leader: 1, Trust: e.trust}, nil
 }
 
 func (e *rotatingEtcd) Keys(_ context.Context, _ []string, prefix string) (keys []effects.EtcdKey, err error) {
@@ -76,10 +81,10 @@ func TestRekey_NamesApplicationsBeforeItClosesTheOldKey(t *testing.T) {
 			if c.alias != "" {
 				r.aliasProblem = checkAlias(t.Context(), c.alias, fresh)
 			}
-			r.etcd = &rotatingEtcd{trust: fresh.Trust() + " 0ld0ld00", certificates: []issued.Certificate{renewed, c.certificate}, failure: c.failure}
+			r.use(&rotatingEtcd{trust: fresh.Trust() + " 0ld0ld00", certificates: []issued.Certificate{renewed, c.certificate}, failure: c.failure})
 			r.Terminal = &ui.Terminal{In: strings.NewReader(c.answer), Out: &out, Yes: c.answer == "", DryRun: c.dryRun}
 			r.groups = make(cluster.Groups, 1)
-			r.inspect = func(context.Context, *states.Member) string { return "" }
+			r.inspect = func(*clusterview.Server) string { return "" }
 			r.rollout = rollout.Rollout{Tag: func(context.Context, map[string]string) error { return errTagged }}
 			err := r.run(t.Context(), true)
 			if errors.Is(err, errTagged) != c.closes || r.Plan.NeedsPerson == c.isSafe {
@@ -96,7 +101,7 @@ func TestRekey_NamesApplicationsOfAnUnfinishedRotation(t *testing.T) {
 	for trust, isRefused := range map[states.Trust]bool{"second": false, "second first": true} {
 		var out strings.Builder
 		var r rekeyer
-		r.etcd = &rotatingEtcd{certificates: []issued.Certificate{{User: "batch", Key: "first", NotAfter: time.Now().Add(time.Hour)}}}
+		r.use(&rotatingEtcd{certificates: []issued.Certificate{{User: "batch", Key: "first", NotAfter: time.Now().Add(time.Hour)}}})
 		r.Terminal = &ui.Terminal{Out: &out, Yes: true}
 		err := r.showPlan(t.Context(), []states.Member{{Trust: trust}}, []states.Trust{"second third", "third second"})
 		if (err != nil) != isRefused || strings.Contains(out.String(), "batch loses access") != isRefused {
@@ -108,7 +113,7 @@ func TestRekey_NamesApplicationsOfAnUnfinishedRotation(t *testing.T) {
 func TestSecure_SaysThatItCannotNameTheClientsOfPlainHTTP(t *testing.T) {
 	var out strings.Builder
 	s := securer{target: states.Encrypted}
-	s.etcd = &rotatingEtcd{}
+	s.use(&rotatingEtcd{})
 	s.Terminal = &ui.Terminal{Out: &out, DryRun: true}
 	s.groups = make(cluster.Groups, 1)
 	s.shown = map[string]string{}

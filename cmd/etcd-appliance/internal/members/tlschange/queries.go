@@ -8,6 +8,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -19,62 +20,68 @@ func (s *change) respond(ctx context.Context, name string) error {
 	return relay.Respond(ctx, s.Out, name, s.members(), s.versions(), s.locks(), s.announcement(), s.certificates())
 }
 
+// query returns a query that uses the client of the members.
+func query[T any](s *change, name string, run func(context.Context, effects.Etcd, []string) (T, error)) relay.Query[T] {
+	return relay.Query[T]{Name: name, Run: func(ctx context.Context) (none T, err error) {
+		etcd, endpoints, err := s.connect()
+		if err != nil {
+			return none, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		defer cancel()
+		return run(ctx, etcd, endpoints)
+	}}
+}
+
 type inspectedMembers struct {
 	Members []states.Member
 	TLS     map[uint64]string // how each uses TLS, by ID
 }
 
 func (s *change) members() relay.Query[inspectedMembers] {
-	return relay.Query[inspectedMembers]{Name: "members", Run: func(ctx context.Context) (inspectedMembers, error) {
-		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-		defer cancel()
-		list, err := s.etcd.Members(ctx, s.endpoints)
-		found := inspectedMembers{Members: list.Members, TLS: map[uint64]string{}}
-		for i := range found.Members {
-			m := &found.Members[i]
-			found.TLS[m.ID] = s.inspect(ctx, m)
+	return query(s, "members", func(ctx context.Context, etcd effects.Etcd, endpoints []string) (inspectedMembers, error) {
+		v := clusterview.List(ctx, etcd, endpoints)
+		found := inspectedMembers{Members: v.Members(), TLS: map[uint64]string{}}
+		for i := range v.Servers {
+			found.TLS[v.Servers[i].ID] = s.inspect(&v.Servers[i])
 		}
-		return found, err
-	}}
+		return found, v.ListErr
+	})
 }
 
 // versions queries the etcd version of each endpoint that responds.
 func (s *change) versions() relay.Query[map[string]states.Version] {
-	return relay.Query[map[string]states.Version]{Name: "versions", Run: func(ctx context.Context) (map[string]states.Version, error) {
-		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-		defer cancel()
+	return query(s, "versions", func(ctx context.Context, etcd effects.Etcd, endpoints []string) (map[string]states.Version, error) {
 		found := map[string]states.Version{}
-		for _, endpoint := range s.endpoints {
-			if status, err := s.etcd.Status(ctx, endpoint); err == nil {
-				found[endpoint] = status.Version
+		servers := clusterview.Probe(ctx, etcd, clusterview.At(endpoints...))
+		for i := range servers {
+			if server := &servers[i]; server.Responds() {
+				found[server.ClientURL] = server.Version
 			}
 		}
 		return found, nil
-	}}
+	})
 }
 
 type upgradeRecords struct{ Lock, Halt states.UpgradeLock }
 
 func (s *change) locks() relay.Query[upgradeRecords] {
-	return relay.Query[upgradeRecords]{Name: "locks", Run: func(ctx context.Context) (r upgradeRecords, err error) {
-		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-		defer cancel()
-		r.Lock, r.Halt, err = effects.ReadUpgrade(ctx, s.etcd, s.endpoints)
-		return r, err
-	}}
+	return query(s, "locks", func(ctx context.Context, etcd effects.Etcd, endpoints []string) (upgradeRecords, error) {
+		var v clusterview.View
+		v.ReadLocks(ctx, etcd, endpoints)
+		return upgradeRecords{v.Lock, v.Halt}, v.LockErr
+	})
 }
 
 func (s *change) announcement() relay.Query[struct{}] {
-	return relay.Query[struct{}]{Name: "announce", Run: func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, cluster.AnnounceTags(ctx, s.etcd, s.endpoints)
-	}}
+	return query(s, "announce", func(ctx context.Context, etcd effects.Etcd, endpoints []string) (struct{}, error) {
+		return struct{}{}, cluster.AnnounceTags(ctx, etcd, endpoints)
+	})
 }
 
 // certificates queries the newest certificate of each application.
 func (s *change) certificates() relay.Query[[]issued.Certificate] {
-	return relay.Query[[]issued.Certificate]{Name: "certificates", Run: func(ctx context.Context) ([]issued.Certificate, error) {
-		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-		defer cancel()
-		return (&issued.Records{Etcd: s.etcd, Endpoints: s.endpoints}).List(ctx)
-	}}
+	return query(s, "certificates", func(ctx context.Context, etcd effects.Etcd, endpoints []string) ([]issued.Certificate, error) {
+		return (&issued.Records{Etcd: etcd, Endpoints: endpoints}).List(ctx)
+	})
 }

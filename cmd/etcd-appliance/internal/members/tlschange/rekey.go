@@ -16,6 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -45,12 +46,11 @@ func (f *Flags) Rekey(ctx context.Context, call *command.Call, newKey string, cl
 	} else if r.old, err = otherKey(ctx, &c, r.fresh); err != nil {
 		return err
 	}
-	end, err := r.begin(ctx, call, &with, f, true)
-	if err != nil {
+	if err := r.begin(ctx, call, f, &with); err != nil {
 		return err
 	}
-	defer end()
-	if r.inspect = r.trustOf; call.Query != "" {
+	r.inspect = trustOf
+	if call.Query != "" {
 		return r.respond(ctx, call.Query)
 	}
 	if f.cancel {
@@ -96,17 +96,12 @@ type rekeyer struct {
 	aliasProblem error // why timers will not find the new key
 }
 
-// trustOf asks a member which keys it trusts.
-func (r *rekeyer) trustOf(ctx context.Context, m *states.Member) string {
-	if !m.Started() {
+// trustOf says which keys a member trusts.
+func trustOf(s *clusterview.Server) string {
+	if !s.Responds() {
 		return ""
 	}
-	status, err := r.etcd.Status(ctx, m.ClientURL)
-	if err != nil {
-		return ""
-	}
-	m.Trust = status.Trust
-	return describeTrust(m.Trust)
+	return describeTrust(s.Trust)
 }
 
 func describeTrust(keys states.Trust) string {
@@ -154,7 +149,7 @@ func (r *rekeyer) hasAll(members []states.Member) bool { return len(members) >= 
 func (r *rekeyer) awaitMembers(ctx context.Context) ([]states.Member, error) {
 	members, err := r.look(ctx)
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("read the member list: %w", err), "specify a running member with --endpoints")
+		return nil, cli.WithHint(fmt.Errorf("read the member list: %w", err), cmp.Or(cli.HintOf(err), "specify a running member with --endpoints"))
 	}
 	if r.hasAll(members) {
 		return members, nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -33,12 +34,19 @@ func TestRekey_WaitsForMissingMembers(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	r := rekeyer{
-		change: change{etcd: &growingEtcd{alone: 2}, rollout: rollout.Rollout{Timeout: time.Minute}, Terminal: &ui.Terminal{Out: &out}, shown: map[string]string{}},
+		change: change{rollout: rollout.Rollout{Timeout: time.Minute}, Terminal: &ui.Terminal{Out: &out}, shown: map[string]string{}},
 		wanted: 3,
 	}
-	r.inspect = r.trustOf
+	r.use(&growingEtcd{alone: 2})
+	r.inspect = trustOf
 	members, err := r.awaitMembers(t.Context())
 	if err != nil || len(members) != 3 || !strings.Contains(out.String(), "Waiting for the cluster to reach") {
 		t.Errorf("continues with %d members, after %q: %v", len(members), &out, err)
 	}
+}
+
+// use gives a change a route to a cluster.
+func (s *change) use(etcd effects.Etcd) {
+	s.cluster = &cluster.Cluster{}
+	s.connect = func() (effects.Etcd, []string, error) { return etcd, []string{"http://10.0.0.1:2379"}, nil }
 }

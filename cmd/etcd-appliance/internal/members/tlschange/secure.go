@@ -1,17 +1,21 @@
 package tlschange
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -28,15 +32,16 @@ func (f *Flags) Secure(ctx context.Context, call *command.Call, closeHTTP bool) 
 		return err
 	}
 	s := securer{target: states.PeersEncrypted, key: c.TLS.AuthorityKey}
+	var signer *config.Config // until HTTP is closed, the members serve that too
 	if closeHTTP {
 		s.target = states.Encrypted
+		signer = &c
 	}
-	end, err := s.begin(ctx, call, &c, f, closeHTTP) // before that, the members serve HTTP too
-	if err != nil {
+	if err := s.begin(ctx, call, f, signer); err != nil {
 		return err
 	}
-	defer end()
-	if s.inspect = encryptionOf; call.Query != "" {
+	s.inspect = encryptionOf
+	if call.Query != "" {
 		return s.respond(ctx, call.Query)
 	}
 	if f.cancel {
@@ -52,7 +57,7 @@ type securer struct {
 	target states.Encryption
 }
 
-func encryptionOf(_ context.Context, m *states.Member) string { return m.Encryption.String() }
+func encryptionOf(s *clusterview.Server) string { return s.Encryption.String() }
 
 // firstLook reads the member list. Without --close-http it uses plain HTTP, so its hint says what
 // holds for a cluster that refuses that.
@@ -65,7 +70,7 @@ func (s *securer) firstLook(ctx context.Context, ifTLSOnly string) ([]states.Mem
 	if s.target != states.Encrypted {
 		hint = "a cluster that accepts only TLS " + ifTLSOnly + "; otherwise " + hint
 	}
-	return nil, cli.WithHint(fmt.Errorf("read the member list: %w", err), hint)
+	return nil, cli.WithHint(fmt.Errorf("read the member list: %w", err), cmp.Or(cli.HintOf(err), hint))
 }
 
 func (s *securer) run(ctx context.Context) error {
@@ -133,7 +138,7 @@ func (s *securer) cancel(ctx context.Context) error {
 
 // checkVersion returns an error if a member runs a version with which the daemons would only wait.
 func (s *securer) checkVersion(ctx context.Context) error {
-	versions, err := s.versions().Through(ctx, s.observer)
+	versions, err := cluster.Ask(ctx, s.cluster, s.versions())
 	if err != nil {
 		return fmt.Errorf("read the members' versions: %w", err)
 	}

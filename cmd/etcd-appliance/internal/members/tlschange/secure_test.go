@@ -24,7 +24,7 @@ func (c oldCluster) Members(context.Context, []string) (effects.EtcdMembers, err
 }
 
 func (c oldCluster) Status(context.Context, string) (effects.EtcdStatus, error) {
-	return effects.EtcdStatus{Version: c.version}, nil
+	return effects.EtcdStatus{MemberID: 1, Version: c.version}, nil
 }
 
 // The daemons would wait for an upgrade, and the command with them.
@@ -34,7 +34,8 @@ func TestSecure_RefusesOldVersions(t *testing.T) {
 		{Major: 3, Minor: 5, Patch: 3}:  ui.ErrCanceled.Error(), // it asks, and there is no answer
 	} {
 		s := securer{target: states.PeersEncrypted}
-		s.etcd, s.endpoints, s.Terminal, s.shown = oldCluster{version: version}, []string{"http://10.0.0.1:2379"}, &ui.Terminal{In: strings.NewReader(""), Out: io.Discard}, map[string]string{}
+		s.use(oldCluster{version: version})
+		s.Terminal, s.shown = &ui.Terminal{In: strings.NewReader(""), Out: io.Discard}, map[string]string{}
 		s.groups, s.inspect = make(cluster.Groups, 1), encryptionOf
 		err := s.run(t.Context())
 		if err == nil || !strings.Contains(err.Error()+cli.HintOf(err), want) {
@@ -52,7 +53,8 @@ func (closedCluster) Members(context.Context, []string) (effects.EtcdMembers, er
 
 func TestSecure_CancelExplainsAClusterWithoutPlainHTTP(t *testing.T) {
 	s := securer{target: states.PeersEncrypted}
-	s.etcd, s.Terminal = closedCluster{}, &ui.Terminal{Out: io.Discard}
+	s.use(closedCluster{})
+	s.Terminal = &ui.Terminal{Out: io.Discard}
 	if hint := cli.HintOf(s.cancel(t.Context())); !strings.Contains(hint, "only TLS is already secured, which cannot be undone") {
 		t.Errorf("the hint is %q", hint)
 	}

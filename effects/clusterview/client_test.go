@@ -1,4 +1,4 @@
-package migrate
+package clusterview
 
 import (
 	"fmt"
@@ -6,17 +6,19 @@ import (
 	"net/http/httptest"
 	"testing"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 )
 
-func TestNewWebClient_WaitsForBusyMember(t *testing.T) {
+func TestClient_WebWaitsForBusyMember(t *testing.T) {
 	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		time.Sleep(1100 * time.Millisecond) // a daemon waits for 1 s
 		fmt.Fprintln(w, "etcd_server_has_leader 1")
 	}))
 	defer member.Close()
-	web := NewWebClient(nil)
-	defer web.Close()
-	if _, err := web.Metrics(t.Context(), member.URL); err != nil {
+	client := NewClient(etcdv3.Config{})
+	defer client.Close()
+	if _, err := client.Web.Metrics(t.Context(), member.URL); err != nil {
 		t.Error(err)
 	}
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,19 +17,9 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
-
-// Flags are the flags with which a command finds members. On an instance of the cluster it needs
-// none: the configuration and the data of the daemon have the member.
-type Flags struct {
-	Endpoints []string // client URLs, if they are given; [Flags.Config] sets them
-
-	endpoints endpoints
-	stack     *Stack
-}
 
 // connectionSettings and --endpoints are the flags of every command that connects to members.
 var connectionSettings = []config.Usage{
@@ -52,41 +41,48 @@ func AddConnection(flags *pflag.FlagSet, more ...config.Usage) {
 	config.AddSettings(flags, slices.DeleteFunc(slices.Concat(more, connectionSettings), isOwn)...)
 }
 
-// Add adds the connection flags, and more settings of the daemon.
-func (f *Flags) Add(flags *pflag.FlagSet, more ...config.Usage) {
-	f.endpoints.add(flags)
+// AddMembers adds the connection flags, and more settings of the daemon. On an instance of the cluster
+// a command needs none: the configuration and the data of the daemon have the member.
+func AddMembers(flags *pflag.FlagSet, more ...config.Usage) {
+	new(endpoints).add(flags)
 	AddConnection(flags, more...)
 }
 
-// Config is [Target.Config], with the certificates of etcdctl where nothing else names any.
-func (f *Flags) Config(t *Target) (config.Config, error) {
-	c, err := t.Config()
-	f.stack = t.Stack
-	if c.DataDir == "" {
-		config.Flags(&c)
+// MemberConfig is [Cluster.Config], with the certificates of etcdctl where nothing else names any.
+func (c *Cluster) MemberConfig() (config.Config, error) {
+	settings, err := c.Config()
+	if settings.DataDir == "" {
+		config.Flags(&settings)
 	}
-	if c.TLS.Clients.CA == "" {
-		if _, here := memberHere(&c); here != nil || len(f.endpoints) > 0 {
-			c.TLS.Clients = etcdctlFiles()
+	isGiven := len(c.endpoints()) > 0
+	if settings.TLS.Clients.CA == "" {
+		if _, noMember := memberHere(&settings); noMember != nil || isGiven {
+			settings.TLS.Clients = etcdctlFiles()
 		}
 	}
-	f.Endpoints = f.endpoints.urls(c.TLS.Clients.CA != "")
-	if len(f.Endpoints) == 0 && f.stack == nil {
-		c.TLS.ServerName = connect.ServerNameHere(&c)
+	if !isGiven && c.Stack == nil {
+		settings.TLS.ServerName = connect.ServerNameHere(&settings)
 	}
-	return c, err
+	return settings, err
+}
+
+// Endpoints returns the client URLs of --endpoints.
+func (c *Cluster) Endpoints() []string {
+	settings, _ := c.MemberConfig() // a command that needs the settings returns the error
+	return c.endpoints().urls(settings.TLS.Clients.CA != "")
 }
 
 // Members returns the client URLs from --endpoints, or by default that of the member whose data is
-// on this instance. Elsewhere they are those of etcdctl.
-func (f *Flags) Members(c *config.Config) ([]string, error) {
-	if len(f.Endpoints) > 0 {
-		return f.Endpoints, nil
+// on this instance. Elsewhere they are those of the stack, or of etcdctl.
+func (c *Cluster) Members() ([]string, error) {
+	if given := c.Endpoints(); len(given) > 0 {
+		return given, nil
 	}
-	if f.stack != nil {
-		return f.stack.members(c)
+	settings, _ := c.MemberConfig() // as above
+	if c.Stack != nil {
+		return c.Stack.members(&settings)
 	}
-	m, err := memberHere(c)
+	m, err := memberHere(&settings)
 	if err == nil {
 		return []string{m.url}, nil
 	}
@@ -97,16 +93,16 @@ func (f *Flags) Members(c *config.Config) ([]string, error) {
 	if len(others) > 0 {
 		return others.urls(etcdctlFiles() != (tlsfiles.Files{})), nil
 	}
-	if m, err = orLocal(c, err); err != nil {
+	if m, err = orLocal(&settings, err); err != nil {
 		return nil, err
 	}
 	return []string{m.url}, nil
 }
 
-// NamesMembers reports whether [Flags.Members] needs no default of etcdctl.
-func (f *Flags) NamesMembers(c *config.Config) bool {
-	_, err := memberHere(c)
-	return len(f.Endpoints) > 0 || f.stack != nil || err == nil
+// NamesMembers reports whether [Cluster.Members] needs no default of etcdctl.
+func (c *Cluster) NamesMembers() bool {
+	_, err := memberHere(&c.config)
+	return len(c.endpoints()) > 0 || c.Stack != nil || err == nil
 }
 
 var errNoMember = errors.New("no cluster specified, and this host has no etcd-appliance member")
@@ -125,31 +121,6 @@ func orLocal(c *config.Config, err error) (member, error) {
 	_ = conn.Close()
 	fmt.Fprintf(os.Stderr, "no cluster specified: using etcd at %s\n", address)
 	return member{url: scheme(c.TLS.Clients.CA != "") + address}, nil
-}
-
-// Connection is a way to the members of a cluster.
-type Connection struct {
-	*etcdv3.Etcd
-	Config    *config.Config
-	TLS       *tls.Config // nil without TLS
-	Endpoints []string
-}
-
-// Connect returns a client of the members, which the caller closes.
-func (f *Flags) Connect(ctx context.Context, t *Target) (*Connection, error) {
-	c, err := f.Config(t)
-	if err != nil {
-		return nil, err
-	}
-	tls, err := ClientTLS(ctx, &c)
-	if err != nil {
-		return nil, cli.UsageError(err)
-	}
-	members, err := f.Members(&c)
-	if err != nil {
-		return nil, err
-	}
-	return &Connection{etcdv3.New(etcdv3.Config{TLS: tlsfiles.Fixed(tls)}), &c, tls, members}, nil
 }
 
 // member is the member whose data is on this instance.

@@ -19,25 +19,25 @@ import (
 
 // operatorConfig returns the settings that a command for operators reads, with this text in the
 // environment file.
-func operatorConfig(t *testing.T, text string, args ...string) (Flags, config.Config, error) {
+func operatorConfig(t *testing.T, text string, args ...string) (*Cluster, config.Config, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "environment")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var o Flags
 	flags := pflag.NewFlagSet("test", pflag.ContinueOnError)
-	o.Add(flags)
+	AddMembers(flags)
 	if err := flags.Parse(append(args, "--environment-file", path)); err != nil {
 		t.Fatal(err)
 	}
-	c, err := o.Config(Here(flags))
+	o := Here(flags)
+	c, err := o.MemberConfig()
 	return o, c, err
 }
 
 // The certificates and the arguments of etcd are in the environment of the daemon's unit, which a
 // shell does not have.
-func TestFlags_ReadsSettingsOfDaemon(t *testing.T) {
+func TestMembers_ReadsSettingsOfDaemon(t *testing.T) {
 	data := memberData(t, "10.0.0.1")
 	o, c, err := operatorConfig(t, `# of the daemon
 ETCD_APPLIANCE_ETCD_ARG=--auto-compaction-retention=1 --experimental-initial-corrupt-check=true
@@ -55,7 +55,7 @@ HOSTED_ZONE=example.org
 	if c.HostedZone != "example.org" || c.TLS.Clients.CA != "/etc/etcd/ca.pem" {
 		t.Errorf("zone %q and CA %q", c.HostedZone, c.TLS.Clients.CA)
 	}
-	members, err := o.Members(&c)
+	members, err := o.Members()
 	if want := []string{"https://10.0.0.1:4001"}; err != nil || !slices.Equal(members, want) {
 		t.Errorf("members %q, %v, want %q", members, err, want)
 	}
@@ -73,25 +73,25 @@ func memberData(t *testing.T, address string) string {
 	return dir
 }
 
-func TestFlags_FallsBackToLocalEtcd(t *testing.T) {
+func TestMembers_FallsBackToLocalEtcd(t *testing.T) {
 	t.Setenv("ETCDCTL_ENDPOINTS", "")
 	os.Unsetenv("ETCDCTL_ENDPOINTS")
 	l, port := listenLocally(t)
 	defer l.Close()
 	for data, want := range map[string]string{t.TempDir(): "http://127.0.0.1:", memberData(t, "10.0.0.1"): "http://10.0.0.1:"} {
-		o, c, _ := operatorConfig(t, "", "--data-dir", data, "--client-port", port)
-		if got, err := o.Members(&c); err != nil || !slices.Equal(got, []string{want + port}) {
+		o, _, _ := operatorConfig(t, "", "--data-dir", data, "--client-port", port)
+		if got, err := o.Members(); err != nil || !slices.Equal(got, []string{want + port}) {
 			t.Errorf("%q, %v", got, err)
 		}
 	}
 }
 
-func TestFlags_RefusesAnEmptyVariableInsteadOfLocalEtcd(t *testing.T) {
+func TestMembers_RefusesAnEmptyVariableInsteadOfLocalEtcd(t *testing.T) {
 	t.Setenv("ETCDCTL_ENDPOINTS", "")
 	l, port := listenLocally(t)
 	defer l.Close()
-	o, c, _ := operatorConfig(t, "", "--data-dir", t.TempDir(), "--client-port", port)
-	if got, err := o.Members(&c); err == nil || !strings.Contains(err.Error(), "ETCDCTL_ENDPOINTS is empty") {
+	o, _, _ := operatorConfig(t, "", "--data-dir", t.TempDir(), "--client-port", port)
+	if got, err := o.Members(); err == nil || !strings.Contains(err.Error(), "ETCDCTL_ENDPOINTS is empty") {
 		t.Errorf("%q, %v", got, err)
 	}
 }
@@ -105,7 +105,7 @@ func listenLocally(t *testing.T) (l net.Listener, port string) {
 	return l, port
 }
 
-func TestFlags_FindsMembers(t *testing.T) {
+func TestMembers_FindsMembers(t *testing.T) {
 	l, closed := listenLocally(t)
 	l.Close()
 	here, elsewhere := memberData(t, "10.0.0.1"), t.TempDir()
@@ -132,18 +132,18 @@ func TestFlags_FindsMembers(t *testing.T) {
 		if tt.flag != "" {
 			args = append(args, "--endpoints", tt.flag)
 		}
-		o, c, err := operatorConfig(t, "", args...)
+		o, _, err := operatorConfig(t, "", args...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := o.Members(&c)
+		got, err := o.Members()
 		if !slices.Equal(got, tt.want) || (err == nil) != (tt.want != nil) || err != nil && !strings.Contains(cli.HintOf(err), "--endpoints") {
 			t.Errorf("%s: %q, %v, want %q", tt.what, got, err, tt.want)
 		}
 	}
 }
 
-func TestFlags_PrefersFlagsAndShellToSettingsOfDaemon(t *testing.T) {
+func TestMembers_PrefersFlagsAndShellToSettingsOfDaemon(t *testing.T) {
 	t.Setenv("ETCD_APPLIANCE_CLIENT_PORT", "4002")
 	_, c, err := operatorConfig(t, "ETCD_APPLIANCE_CLIENT_PORT=4001\nETCD_APPLIANCE_DATA_DIR=/var/a\n", "--data-dir", "/var/b")
 	if err != nil || c.ClientPort != 4002 || c.DataDir != "/var/b" {
@@ -151,7 +151,7 @@ func TestFlags_PrefersFlagsAndShellToSettingsOfDaemon(t *testing.T) {
 	}
 }
 
-func TestFlags_ExplainsInvalidEnvironmentFile(t *testing.T) {
+func TestMembers_ExplainsInvalidEnvironmentFile(t *testing.T) {
 	for text, want := range map[string]string{
 		"# ports\nETCD_APPLIANCE_CLIENT_PORT=http\n": "environment:2:28: ETCD_APPLIANCE_CLIENT_PORT: \"http\" is not a port",
 		"ETCD_APPLIANCE_CLIENT_PORT=\xff\n":          "environment:1:1: this is not UTF-8",
@@ -163,16 +163,16 @@ func TestFlags_ExplainsInvalidEnvironmentFile(t *testing.T) {
 }
 
 // An operator without the rights of root gives the settings as flags.
-func TestFlags_KeepsGivenSettingsIfEnvironmentFileIsUnreadable(t *testing.T) {
-	var o Flags
+func TestMembers_KeepsGivenSettingsIfEnvironmentFileIsUnreadable(t *testing.T) {
 	flags := pflag.NewFlagSet("test", pflag.ContinueOnError)
-	o.Add(flags)
+	AddMembers(flags)
 	if err := flags.Parse([]string{"--environment-file", t.TempDir(), "--trusted-ca-file", "/ca.pem", "--endpoints", "10.0.0.1:2379"}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := o.Config(Here(flags))
-	if err == nil || c.TLS.Clients.CA != "/ca.pem" || !slices.Equal(o.Endpoints, []string{"https://10.0.0.1:2379"}) {
-		t.Errorf("CA %q, endpoints %q, %v", c.TLS.Clients.CA, o.Endpoints, err)
+	o := Here(flags)
+	c, err := o.MemberConfig()
+	if err == nil || c.TLS.Clients.CA != "/ca.pem" || !slices.Equal(o.Endpoints(), []string{"https://10.0.0.1:2379"}) {
+		t.Errorf("CA %q, endpoints %q, %v", c.TLS.Clients.CA, o.Endpoints(), err)
 	}
 }
 
