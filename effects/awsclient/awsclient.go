@@ -77,7 +77,17 @@ func Settings(ctx context.Context) (aws.Config, error) {
 	return load(ctx, config.WithDefaultsMode(aws.DefaultsModeInRegion), config.WithRetryMaxAttempts(maxAttempts))
 }
 
+// chosenProfile is the profile of [UseProfile].
+var chosenProfile atomic.Value
+
+// UseProfile makes AWS_PROFILE override keys in the environment while it has this value. The keys stay,
+// because a profile can assume its role with them (credential_source).
+func UseProfile(name string) { chosenProfile.Store(name) }
+
 func load(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
+	if name, _ := chosenProfile.Load().(string); name != "" && name == os.Getenv("AWS_PROFILE") {
+		options = append(options, config.WithSharedConfigProfile(name))
+	}
 	metadata := NewIMDS()
 	settings, err := config.LoadDefaultConfig(ctx, append(options,
 		config.WithEC2IMDSRegion(func(o *config.UseEC2IMDSRegion) { o.Client = metadata }),

@@ -56,10 +56,8 @@ func useAccount(cmd *cobra.Command) {
 			_ = os.Setenv("AWS_"+strings.ToUpper(name), f.Value.String()) // an argument has no NUL
 		}
 	}
-	if cmd.Root().PersistentFlags().Changed("profile") {
-		for _, name := range []string{"ACCESS_KEY_ID", "ACCESS_KEY", "SECRET_ACCESS_KEY", "SECRET_KEY", "SESSION_TOKEN", "WEB_IDENTITY_TOKEN_FILE"} {
-			_ = os.Unsetenv("AWS_" + name)
-		}
+	if profile := cmd.Root().PersistentFlags().Lookup("profile"); profile.Changed {
+		awsclient.UseProfile(profile.Value.String())
 	}
 }
 
