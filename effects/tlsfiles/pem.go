@@ -55,7 +55,15 @@ func (f Files) Signer() (tls.Certificate, error) {
 			return rotated, nil
 		}
 	}
-	return pair, err
+	return pair, f.explain(err, key)
+}
+
+// explain names the cause if a key has a passphrase. Both of OpenSSL's formats say so in capitals.
+func (f Files) explain(err error, key []byte) error {
+	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
+		return fmt.Errorf("the key is encrypted: remove its passphrase with openssl pkey -in %s -out NEW-FILE", f.Key)
+	}
+	return err
 }
 
 func (f Files) pair(read reader) (tls.Certificate, error) {
@@ -64,7 +72,8 @@ func (f Files) pair(read reader) (tls.Certificate, error) {
 	if err := cmp.Or(certErr, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(cert, key)
+	pair, err := tls.X509KeyPair(cert, key)
+	return pair, f.explain(err, key)
 }
 
 // Skipped returns an error for the first file with PEM blocks that etcd and etcdctl silently skip.

@@ -58,3 +58,16 @@ func TestInput_PEMThatCannotBeRead(t *testing.T) {
 		}
 	}
 }
+
+func TestInput_EncryptedKey(t *testing.T) {
+	const encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n"
+	p := newPlace(t, pki.Certificate{})
+	p.edit(p.Key, func(string) string { return encrypted })
+	_, pairErr := p.Pair()
+	_, signerErr := p.Signer()
+	for _, err := range []error{pairErr, signerErr} {
+		if err == nil || !strings.Contains(err.Error(), "remove its passphrase") {
+			t.Errorf("got %v, want the cause", err)
+		}
+	}
+}

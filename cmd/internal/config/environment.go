@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -222,7 +223,19 @@ const ownPrefix = "ETCD_APPLIANCE_"
 // isSetting reports whether the daemon has a setting for a variable, unless it is for another program.
 func isSetting(variable string) bool {
 	name, own := strings.CutPrefix(variable, ownPrefix)
-	return !own || variable == StackVariable || allSettings().Lookup(strings.ToLower(strings.ReplaceAll(name, "_", "-"))) != nil
+	if !own {
+		return withOwnPrefix(variable) == ""
+	}
+	return variable == StackVariable || allSettings().Lookup(strings.ToLower(strings.ReplaceAll(name, "_", "-"))) != nil
+}
+
+// withOwnPrefix returns the setting that a variable would be without a typo in its prefix; empty if none.
+func withOwnPrefix(variable string) string {
+	words := strings.SplitN(strings.ToUpper(variable), "_", 3)
+	if len(words) < 3 || cli.Nearest(words[0]+words[1], []string{ownPrefix}) == "" || !isSetting(ownPrefix+words[2]) {
+		return ""
+	}
+	return ownPrefix + words[2]
 }
 
 // CheckVariable returns an error if the daemon would reject a variable, or has no setting for it.
@@ -244,7 +257,7 @@ func noSetting(variable string) string {
 	var known []string
 	Flags(&Config{}).VisitAll(func(f *pflag.Flag) { known = append(known, strings.TrimPrefix(variableOf(f.Name), ownPrefix)) })
 	said := "there is no setting " + variable
-	if near := cli.Nearest(strings.TrimPrefix(variable, ownPrefix), known); near != "" {
+	if near := cli.Nearest(strings.TrimPrefix(cmp.Or(withOwnPrefix(variable), variable), ownPrefix), known); near != "" {
 		said += ": did you mean " + ownPrefix + near + "?"
 	}
 	return said

@@ -299,6 +299,26 @@ func ParseArchive(text string) (string, error) {
 	return text, nil
 }
 
+// unmeant matches what gets into a prefix by mistake: a variable that nothing has expanded, or a
+// character from a web page that looks like a space, or like nothing.
+var unmeant = regexp.MustCompile(`\$\{[^}]*\}?|\$[A-Z_]+|\{\{[^}]*\}*| $| /|/ |[^\P{Zs} ]|\p{Cf}`)
+
+// ParseArchiveToWrite is [ParseArchive], and also refuses a folder in which nobody would look for the
+// backup. Commands that read accept any.
+func ParseArchiveToWrite(text string) (string, error) {
+	if _, err := ParseArchive(text); err != nil {
+		return "", err
+	}
+	switch found := unmeant.FindString(text); {
+	case found == "":
+		return text, nil
+	case strings.ContainsAny(found, "${"):
+		return "", Refuse(fmt.Sprintf("contains the variable %s, which nothing has expanded", found), "write its value instead")
+	default:
+		return "", Refuse(fmt.Sprintf("contains %+q, which is hard to see", found), "type the URL again without it")
+	}
+}
+
 // ParseRestoreFrom is [ParseArchive], and also accepts none.
 func ParseRestoreFrom(text string) (string, error) {
 	if strings.EqualFold(text, states.RestoreNothing) {

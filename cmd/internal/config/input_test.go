@@ -102,12 +102,14 @@ func TestInput_YAMLInMarkdownFence(t *testing.T) {
 
 func TestInput_YAMLLists(t *testing.T) {
 	for text, want := range map[string]string{
-		"active-regions: [eu-west-1, eu-central-1]":             "[eu-central-1 eu-west-1] []",
-		"active-regions:\n- eu-west-1\n- us-east-1,eu-west-2\n": "[eu-west-1 eu-west-2 us-east-1] []",
-		"active-regions: []\njoin: [a, b]":                      "[] [a b]",
-		"active-regions: [eu-west-1, mars]":                     `"mars", which is not a region`,
-		"hosted-zone: [a.example.org, b.example.org]":           "takes one value, not 2",
-		"etcd-arg:\n- --a={\"b\": 1}":                           "in single quotes",
+		"active-regions: [eu-west-1, eu-central-1]":                         "[eu-central-1 eu-west-1] []",
+		"active-regions:\n- eu-west-1\n- us-east-1,eu-west-2\n":             "[eu-west-1 eu-west-2 us-east-1] []",
+		"active-regions: []\njoin: [a, b]":                                  "[] [a b]",
+		"active-regions: [eu-west-1, mars]":                                 `"mars", which is not a region`,
+		"hosted-zone: [a.example.org, b.example.org]":                       "takes one value, not 2",
+		"join: &all [a, b]\netcd-arg: [&x --a=1, *x]\nactive-regions: *all": `"a", which is not a region`,
+		"quota-backend-bytes: 8G":                                           "etcd-arg: ['--quota-backend-bytes=VALUE']",
+		"etcd-arg:\n- --a={\"b\": 1}":                                       "in single quotes",
 	} {
 		path := filepath.Join(t.TempDir(), "config.yaml")
 		flags := Flags(&Config{})
@@ -132,6 +134,36 @@ func TestInput_EnvironmentInPipeIsReadTwice(t *testing.T) {
 	for range 2 {
 		if e, err := readEnvironment(fmt.Sprint("/dev/fd/", r.Fd())); e.set["A"].value != "1" {
 			t.Errorf("got %v and %v, want A=1", e.set, err)
+		}
+	}
+}
+
+func TestInput_ArchiveIsNotWrittenToAFolderThatNobodyMeant(t *testing.T) {
+	for url, want := range map[string]string{
+		"s3://backups/prod\u00a0":    `"\u00a0"`,
+		"s3://backups/\u200bprod":    `"\u200b"`,
+		"s3://backups/prod ":         "hard to see",
+		"s3://backups/${CLUSTER}":    "the variable ${CLUSTER}",
+		"s3://backups/$CLUSTER/etcd": "the variable $CLUSTER",
+		"s3://backups/team a/prüd$":  "",
+	} {
+		if _, err := ParseArchiveToWrite(url); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", url, err, want)
+		}
+		if _, err := ParseArchive(url); err != nil {
+			t.Errorf("%q cannot be read: %v", url, err)
+		}
+	}
+}
+
+func TestInput_TypoInThePrefixOfAVariable(t *testing.T) {
+	for name, isTypo := range map[string]bool{
+		"ETCD_APPLIENCE_ARCHIVE": true, "etcd_appliance_archive": true, "ETDC_APPLIANCE_ARCHIVE": true,
+		"ETCD_APPLIANCE_ARCHIVE": false, "ETCD_INITIAL_CLUSTER_NAME": false, "MY_OTHER_ARCHIVE": false,
+	} {
+		e, err := parseEnvironment("env", name+"=s3://backups/prod\n")
+		if got := strings.Contains(fmt.Sprint(e.remarks), "did you mean ETCD_APPLIANCE_ARCHIVE?"); err != nil || got != isTypo {
+			t.Errorf("%s: got %q and %v, want a suggestion: %t", name, e.remarks, err, isTypo)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -173,7 +174,7 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 		return nil, err
 	}
 	for i := 0; i+1 < len(root.Content); i += 2 {
-		key, value := root.Content[i], root.Content[i+1]
+		key, value := root.Content[i], resolved(root.Content[i+1])
 		name, at := key.Value, fmt.Sprintf("%s:%d", path, key.Line)
 		f := known.Lookup(name)
 		if f == nil || name == "config" {
@@ -188,6 +189,7 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 			elements = value.Content
 		}
 		for _, e := range elements {
+			e = resolved(e)
 			if e.Kind == yaml.MappingNode && name == "etcd-arg" { // as from a colon and a space in JSON
 				return nil, cli.WithHint(fmt.Errorf("%s:%d: etcd-arg: takes no nested value", path, e.Line), "write each flag as '--NAME=VALUE', in single quotes")
 			}
@@ -207,6 +209,9 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 	}
 	return say, nil
 }
+
+// resolved returns the node that an alias stands for, and any other unchanged.
+func resolved(n *yaml.Node) *yaml.Node { return cmp.Or(n.Alias, n) }
 
 // strangeInYAML matches what editors and web pages put in the place of spaces and quotes.
 var strangeInYAML = regexp.MustCompile(`(?m)^ *\t|[\x{a0}\x{2000}-\x{200b}\x{202f}“”„‘’]`)
@@ -257,5 +262,5 @@ func hintForKey(name string, known *pflag.FlagSet) string {
 	if near := cli.Nearest(name, names); near != "" {
 		return fmt.Sprintf("did you mean %s?", near)
 	}
-	return "the keys are the names of the flags: etcd-appliance run --help-all"
+	return fmt.Sprintf("the keys are the names of the flags in etcd-appliance run --help-all; for a flag of etcd, write etcd-arg: ['--%s=VALUE']", name)
 }

@@ -75,7 +75,7 @@ func clusterFlags(fs *pflag.FlagSet, c *Config) {
 	define(fs, "bucket NAME", &c.Bucket, "", Optional(ParseBucket),
 		"S3 bucket for the claim (default: the hosted zone)",
 		"The claim is the record that stops the instances from forming a second cluster.")
-	define(fs, "archive s3://BUCKET/DIR", &c.Archive, "", Optional(ParseArchive),
+	define(fs, "archive s3://BUCKET/DIR", &c.Archive, "", Optional(ParseArchiveToWrite),
 		"continuous backup location (default: off)",
 		"The leader copies every change there, for point-in-time recovery.")
 	define(fs, "on-total-loss ACTION", &c.OnTotalLoss, "halt", OneOf(states.HaltOnTotalLoss, states.NewOnTotalLoss, states.RestoreOnTotalLoss),
