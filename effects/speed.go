@@ -60,7 +60,7 @@ func (m *EtcdMetrics) Speed(before *EtcdMetrics, over time.Duration, leader uint
 		Snapshot:     m.Snapshots > before.Snapshots,
 	}
 	if changes := m.Applied - before.Applied; changes > 0 {
-		s.Slow = (m.Slow - before.Slow) / changes
+		s.Slow = min(1, (m.Slow-before.Slow)/changes) // etcd also counts slow requests that change nothing
 	}
 	return s
 }

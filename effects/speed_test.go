@@ -63,3 +63,10 @@ func TestSpeed(t *testing.T) {
 		t.Errorf("%+v\nwant %+v", s, want)
 	}
 }
+
+func TestSpeed_HasNoMoreSlowChangesThanChanges(t *testing.T) {
+	now := EtcdMetrics{Applied: 11, Slow: 15}
+	if got := now.Speed(&EtcdMetrics{}, time.Second, 0).Slow; got != 1 {
+		t.Errorf("the share of slow changes = %v, want 1", got)
+	}
+}

@@ -117,7 +117,15 @@ func remedyFor(known smithy.APIError, action string) string {
 	case "InvalidObjectState":
 		return "retrieve the object with aws s3api restore-object, and use no storage class colder than GLACIER_IR"
 	case "AccessDenied":
-		return "allow " + action + ", as etcd-appliance template iam-policy --archive prints it; if the bucket uses a KMS key, allow that too"
+		allow := "allow " + action + ", as etcd-appliance template iam-policy --archive prints it; if the bucket uses a KMS key, allow that too"
+		if !strings.Contains(action, "PutObject") {
+			return allow
+		}
+		const header = "if the bucket's policy demands an encryption header, name its KMS key with --archive-kms-key"
+		if strings.Contains(known.ErrorMessage(), "explicit deny in a resource-based policy") { // no permission overrides that
+			return header
+		}
+		return allow + "; " + header
 	}
 	return "check the name of the bucket, the region and the credentials"
 }

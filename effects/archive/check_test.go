@@ -24,6 +24,7 @@ func TestCheck_NamesWhatIsMissing(t *testing.T) {
 		{"the bucket", failing{memory: &memory{}, list: &smithy.GenericAPIError{Code: "NoSuchBucket"}}, "list the objects", "create the bucket"},
 		{"the right to list", failing{memory: &memory{}, list: denied}, "list the objects", "allow s3:ListBucket"},
 		{"the right to write", &memory{fault: func(string) (before, after error) { return denied, nil }}, "create an object", "allow s3:PutObject"},
+		{"an encryption header", &memory{fault: func(string) (before, after error) { return denied, nil }}, "create an object", "--archive-kms-key"},
 		{"the right to read", failing{memory: &memory{objects: map[string][]byte{}}, get: denied}, "read an object", "allow s3:GetObject"},
 		{"the route", &memory{fault: func(string) (before, after error) { return context.DeadlineExceeded, nil }}, "create an object", "gateway endpoint"},
 		{"conditional writes", overwriting{&memory{objects: map[string][]byte{}}}, "create an object", "If-None-Match"},

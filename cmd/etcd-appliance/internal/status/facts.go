@@ -203,7 +203,8 @@ func (v *Survey) connect() []viewFact {
 	case endpoints != "":
 		tls = "off: connections are not encrypted"
 	}
-	facts := []viewFact{name, {Name: "endpoints", Text: endpoints, Copy: true}, {Name: "TLS", Text: tls}}
+	// The members' addresses change with each replacement, so clients get only the name to copy.
+	facts := []viewFact{name, {Name: "members", Text: endpoints}, {Name: "TLS", Text: tls}}
 	for _, notice := range v.Notices {
 		facts = append(facts, viewFact{Name: "note", Text: notice})
 	}

@@ -44,6 +44,10 @@ func JoinChecks(e *Existing) []Check {
 		return []Check{fail("cluster", "check --join, and give the cluster's CA with --ca-cert and --ca-key; for a cluster without TLS, "+
 			"create the group without it", "cannot read the member list: %v", e.ListErr)}
 	}
+	if m := e.unreachableByName(); m != nil { // the other checks would test this machine, and blame the firewall
+		fix := fmt.Sprintf("run etcdctl member update %x --peer-urls=%sHOST:%d with its address, and let it listen there with --listen-peer-urls", m.ID, e.scheme(), e.PeerPort)
+		return []Check{e.group(), fail("peer URLs", fix, "%q has %q, which no other machine can reach", m.Name, m.PeerURLs)}
+	}
 	return []Check{e.group(), e.health(), e.data(), e.urls(), e.access(), e.versions(), e.quota(), e.settings(), e.outbound(), e.inbound()}
 }
 
@@ -94,12 +98,26 @@ func (e *Existing) health() Check {
 	return pass(what, "%d healthy voters", len(e.Members))
 }
 
+// unreachableByName returns a member whose peer URL means each machine itself, as etcd's default does.
+func (e *Existing) unreachableByName() *Outsider {
+	for i := range e.Members {
+		if m := &e.Members[i]; slices.Contains([]string{"localhost", "127.0.0.1", "::1", "0.0.0.0"}, strings.ToLower(m.Address)) {
+			return m
+		}
+	}
+	return nil
+}
+
+func (e *Existing) scheme() string {
+	if e.PeerTLS {
+		return "https://"
+	}
+	return "http://"
+}
+
 // urls compares what a joining server must repeat exactly (membership/cluster.go ValidateClusterAndAssignIDs).
 func (e *Existing) urls() Check {
-	scheme := "http://"
-	if e.PeerTLS {
-		scheme = "https://"
-	}
+	scheme := e.scheme()
 	for i := range e.Members {
 		m := &e.Members[i]
 		if want := scheme + net.JoinHostPort(m.Address, strconv.Itoa(e.PeerPort)); m.Responds() && m.Err == nil && !slices.Equal(m.PeerURLs, []string{want}) {

@@ -37,6 +37,11 @@ func TestJoinChecks_FindEachObstacle(t *testing.T) {
 		{"warn members", func(e *Existing) { e.Members = e.Members[:1] }},
 		{"FAIL peer URLs", func(e *Existing) { e.PeerTLS = false }},
 		{"FAIL peer URLs", func(e *Existing) { e.PeerPort = 7001 }},
+		{"FAIL peer URLs", func(e *Existing) {
+			e.Members[0].Address = "localhost"
+			e.Members[0].PeerURLs = []string{"https://localhost:2380"}
+			e.Instances[0].Migration.Unreachable = []string{"localhost:2380"}
+		}},
 		{"FAIL certificates", func(e *Existing) { e.Members[2].PeerErr = refused }},
 		{"FAIL certificates", func(e *Existing) { e.RootErr = refused }},
 		{"FAIL version", func(e *Existing) { e.Members[2].Version.Patch-- }},
