@@ -259,7 +259,7 @@ machines: $(IAM) $(WALKER) .cache/machines/base .cache/released/$(PREVIOUS)/etcd
 	cp .cache/released/$(PREVIOUS)/etcd-appliance .cache/machines/previous
 
 # The tests that take the stack of create through its life.
-WALK := ^(TestWalk|TestManual|TestApplication)$$
+WALK := ^(TestWalk|TestManual|TestApplication|TestPipeline)$$
 
 # MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and
 # STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.

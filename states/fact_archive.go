@@ -74,7 +74,9 @@ type Earlier struct {
 	Known  bool
 	Error  string // why it is not known
 	Own    uint64 // the newest cluster in the archive of this group; 0 if there is none
-	Source uint64 // the newest cluster in [Config.RestoreFrom]
+	Source uint64 // the cluster to restore from [Config.RestoreFrom]
+	// Revision is the revision of Source to restore; 0 for the newest.
+	Revision int64
 	// HasRemains says that the archive of this group has changes of a cluster without a snapshot.
 	HasRemains bool
 }

@@ -40,7 +40,7 @@ func TestRemedies_AreInTheRunbook(t *testing.T) {
 
 // inRunbook returns an instruction for the manual's cluster, as it works on a laptop.
 func inRunbook(action Action) string {
-	text := regexp.MustCompile(`etcd-appliance((?: [a-z]+)+)`).ReplaceAllString(Remedy{action, "INSTANCE"}.String(), "etcd-appliance$1 --stack prod")
+	text := regexp.MustCompile(`etcd-appliance((?: [a-z]+)+)`).ReplaceAllString(Remedy{action, "INSTANCE"}.String(), "etcd-appliance$1 prod")
 	if action == Recover {
 		return strings.ReplaceAll(text, "` on INSTANCE", "`")
 	}

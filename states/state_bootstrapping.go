@@ -136,7 +136,8 @@ func (t *turn) claimToFollow() (*ClaimRecord, string, []Command) {
 	case c.Exists == Yes:
 		return nil, why, []Command{UpdateClaim{Old: c.Record, New: t.claimAfterLoss()}}
 	case t.copiesArchive():
-		self, from := ClaimMember{t.Self.ID, t.Self.Address}, Restore{Cluster: t.Earlier.Source}
+		self := ClaimMember{t.Self.ID, t.Self.Address}
+		from := Restore{Cluster: t.Earlier.Source, Revision: t.Earlier.Revision}
 		first := c.Record.RestoredOn(self, t.newToken(), from, t.Earlier.Own, from.Cluster)
 		return nil, "no cluster exists: restoring the data in " + t.RestoreFrom, []Command{CreateClaim{Record: first}}
 	}

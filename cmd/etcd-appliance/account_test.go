@@ -44,9 +44,13 @@ func withProfiles(t *testing.T) (server *httptest.Server, assumed *atomic.Int32)
 	file := filepath.Join(t.TempDir(), "config")
 	if err := os.WriteFile(file, []byte(`[profile user]
 aws_access_key_id = ada
-aws_secret_access_key = secret
+aws_secret_access_key = `+awsfake.SecretKey+`
 [profile mfa]
 source_profile = user
+role_arn = arn:aws:iam::123456789012:role/admin
+mfa_serial = arn:aws:iam::123456789012:mfa/ada
+[profile pipeline]
+credential_source = Environment
 role_arn = arn:aws:iam::123456789012:role/admin
 mfa_serial = arn:aws:iam::123456789012:mfa/ada
 [profile sso]
@@ -93,12 +97,23 @@ func TestAccount_PromptsForMFAOnce(t *testing.T) {
 	}
 }
 
+func TestAccount_ProfileOverridesKeysInEnvironment(t *testing.T) {
+	for profile, want := range map[string]string{"user": "as assumed-role/[a-z]+/ada\n", "pipeline": "MFA code.*as assumed-role/admin/ada\n"} {
+		t.Run(profile, func(t *testing.T) {
+			server, _ := withProfiles(t)
+			server.Start()
+			t.Setenv("AWS_ACCESS_KEY_ID", "runner@job")
+			expectRun(t, "123456\n", 0, want, "create", "prod", "--dry-run", "--profile", profile, "--release", rigtest.Release(t, "1"))
+		})
+	}
+}
+
 func TestAccount_ExplainsWhatIsWrong(t *testing.T) {
 	for line, c := range map[string]struct {
 		code int
 		want string
 	}{
-		"status --stack prod --profile sso":          {1, "no valid AWS credentials.*hint: log in with aws sso login"},
+		"status --stack prod --profile sso":          {69, "no valid AWS credentials.*hint: log in with aws sso login"},
 		"delete --stack prod --profile ssso":         {1, "ssso.*list-profiles"},
 		"status --stack prod --profile=":             {78, "--profile is empty"},
 		"events --stack prod --region frankfurt":     {78, `"frankfurt" is not a region`},
@@ -134,5 +149,5 @@ func TestAccount_IsReachedOverASlowLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	instancetest.Setenv(t, []string{"AWS_ENDPOINT_URL=" + server.URL, "AWS_CA_BUNDLE=" + bundle})
-	expectRun(t, "", 1, `no stack, cluster or auto-scaling group is named "prod"`, "status", "--stack", "prod")
+	expectRun(t, "", 69, `no stack, cluster or auto-scaling group is named "prod"`, "status", "--stack", "prod")
 }

@@ -33,8 +33,8 @@ type admitFlags struct {
 // newAdmitCommand gives an application everything that it needs to connect.
 func newAdmitCommand() *cobra.Command {
 	var f admitFlags
-	cmd := builder.New(&cobra.Command{
-		Use:   "admit NAME --prefix PREFIX",
+	cmd := &cobra.Command{
+		Use:   "admit [CLUSTER] NAME --prefix PREFIX",
 		Short: "give an application a user, a key prefix and a certificate",
 		Long: `Give an application access to the cluster. The command creates the etcd user
 NAME, and lets it read and write the keys that begin with --prefix, read those
@@ -56,9 +56,9 @@ application, use dismiss.
 A new cluster enforces the prefixes. In one without authentication, any
 certificate grants access to all keys. --enforce enables authentication for the
 whole cluster, after it has shown which clients would be locked out.`,
-		Example: `  etcd-appliance admit app --prefix /app/ --role arn:aws:iam::123456789012:role/app --stack prod
-  etcd-appliance admit app --prefix /app/ --read-prefix /shared/ --dir app-certs --stack prod
-  etcd-appliance admit app --prefix /app/ --enforce --stack prod`,
+		Example: `  etcd-appliance admit prod app --prefix /app/ --role arn:aws:iam::123456789012:role/app
+  etcd-appliance admit prod app --prefix /app/ --read-prefix /shared/ --dir app-certs
+  etcd-appliance admit prod app --prefix /app/ --enforce`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
 				return err
@@ -70,8 +70,10 @@ whole cluster, after it has shown which clients would be locked out.`,
 			}
 			return nil
 		},
-	}, command.Spec{
-		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Prints: command.Script, HasPublicArgs: true, Send: f.send,
+	}
+	builder.New(cmd, command.Spec{
+		HasName: command.NameBeforeOne(cmd),
+		Needs:   command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Prints: command.Script, HasPublicArgs: true, Send: f.send,
 		When: func(_ *command.Call, spec *command.Spec) {
 			if f.Enforce {
 				spec.Changes = command.AfterPrompt
@@ -115,22 +117,35 @@ func (f *admitFlags) run(ctx context.Context, c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	return f.withPassword(c, func() error { return f.Admit(ctx, etcd, c.Out) })
+	return f.apply(c, func() error { return f.Admit(ctx, etcd, c.Out) })
 }
 
-// withPassword chooses the password, if this machine is to, and prints it once it is set.
-func (f *admitFlags) withPassword(c *command.Call, admit func() error) error {
-	if !f.GetsPassword || f.PasswordHash != nil {
-		return admit()
-	}
-	password, err := f.NewPassword()
-	if err != nil {
-		return err
+// apply chooses the password, if this machine is to, and shows it and the files once they work.
+func (f *admitFlags) apply(c *command.Call, admit func() error) (err error) {
+	password := ""
+	if f.GetsPassword && f.PasswordHash == nil {
+		if password, err = f.NewPassword(); err != nil {
+			return err
+		}
 	}
 	if err := admit(); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "\n# The password is shown only once:\nexport ETCDCTL_USER=%s:%s\n", cmp.Or(f.user, f.User), password)
+	user := cmp.Or(f.user, f.User)
+	c.Output("user", user)
+	if w := &f.Written; w.Cert != "" {
+		c.Output("endpoint", w.Endpoint)
+		c.Output("ca_file", w.CA)
+		c.Output("cert_file", w.Cert)
+		c.Output("key_file", w.Key)
+	}
+	switch {
+	case password == "":
+	case c.WantsResult(): // and not in the job's log
+		c.Output("password", password)
+	default:
+		fmt.Fprintf(c.Out, "\n# The password is shown only once:\nexport ETCDCTL_USER=%s:%s\n", user, password)
+	}
 	return nil
 }
 
@@ -146,7 +161,7 @@ func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
 		}
 		return c.Send(ctx, out, c.Line(flags...))
 	}
-	return f.withPassword(c, func() error { return f.AdmitThrough(ctx, &settings, c.Out, onInstance) })
+	return f.apply(c, func() error { return f.AdmitThrough(ctx, &settings, c.Out, onInstance) })
 }
 
 // errNothingToChange ends a dry run without a plan.
@@ -174,15 +189,20 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, check func(*a
 	}
 	f.user = grants.User
 	enables := f.Enforce && !grants.IsEnforced
-	switch {
-	case err != nil:
+	if err != nil {
 		return settings, err
+	}
+	f.RecordChanges(c.Terminal, &grants)
+	isUnchanged := grants.IsUnchanged && f.Role != "" && !f.GetsPassword // without a role, there is always a new certificate
+	switch {
 	case grants.Obstacle != "":
 		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
 			"omit --enforce, and see "+docs.Pages+"identity.md#enable-authentication")
 	case enables || grants.NeedsConfirmation():
 		return settings, f.prompt(ctx, c, &grants, settings.ClientPort)
-	case c.DryRun && grants.IsUnchanged && f.Role != "" && !f.GetsPassword: // without a role, there is always a new certificate
+	case isUnchanged && !c.DryRun:
+		c.Unchanged()
+	case isUnchanged:
 		c.Say("Nothing to change: " + f.User + " is admitted.")
 		return settings, errNothingToChange
 	case c.Stops():

@@ -41,7 +41,7 @@ The command does not prompt, and is safe to repeat.`,
 		Args: cobra.MaximumNArgs(1),
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Lists: true, HasPublicArgs: true,
-		IsArgument: func(word string) bool { return strings.ContainsAny(word, ":/") },
+		HasName: func(args []string) bool { return !strings.ContainsAny(args[0], ":/") },
 		When: func(c *command.Call, spec *command.Spec) {
 			if len(c.Args) == 0 {
 				spec.Changes = command.Nothing

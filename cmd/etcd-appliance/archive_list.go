@@ -30,7 +30,7 @@ command as --cluster-id.`,
 		Example: `  etcd-appliance archive list prod
   etcd-appliance archive list s3://my-backups/prod`,
 		Args: cluster.CheckURL,
-	}, command.Spec{Needs: command.Archive, Lists: true, IsArgument: command.IsURL}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Archive, Lists: true, HasName: command.NameUnlessURL}, func(ctx context.Context, c *command.Call) error {
 		store, err := c.Archive(ctx, c.Args)
 		if err != nil {
 			return err

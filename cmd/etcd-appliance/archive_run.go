@@ -20,7 +20,7 @@ import (
 func newArchiveRunCommand() *cobra.Command {
 	var writer archive.Config
 	cmd := builder.New(&cobra.Command{
-		Use:   "run s3://BUCKET/PREFIX",
+		Use:   "run [CLUSTER] s3://BUCKET/PREFIX",
 		Short: "continuously back up any etcd cluster to S3",
 		Long: `Back up any etcd cluster to S3 until you stop the command. It uploads a full
 snapshot every hour, and the changes every 5 seconds. You can then use
@@ -29,19 +29,25 @@ already does this itself.
 
 The command connects as an etcd client, so the etcd hosts need no changes. If
 authentication is enabled, connect as root. It needs s3:PutObject, s3:GetObject
-and s3:ListBucket.
+and s3:ListBucket. If the bucket's policy demands SSE-KMS, add --archive-kms-key.
 
 It keeps no local state. After a restart, on any machine, it continues where the
 archive ends.`,
-		Example: "  etcd-appliance archive run --stack prod s3://my-backups/prod\n" +
+		Example: "  etcd-appliance archive run prod s3://my-backups/prod\n" +
 			"  etcd-appliance archive run --endpoints http://10.0.0.11:2379 s3://my-backups/prod",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cli.WithHint(errors.New("the archive URL is required"), "add it: "+cmd.UseLine())
 			}
-			return cluster.CheckURL(cmd, args)
+			if err := cluster.CheckURL(cmd, args); err != nil {
+				return err
+			}
+			if _, err := config.ParseArchiveToWrite(args[0]); err != nil {
+				return fmt.Errorf("%q %w", args[0], err)
+			}
+			return nil
 		},
-	}, command.Spec{Needs: command.Members, Endless: true}, func(whole context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Members, Endless: true, HasName: command.NameUnlessURL}, func(whole context.Context, c *command.Call) error {
 		settings, _ := c.Config() // it needs no daemon
 		url := c.Args[0]
 		store := connect.LateArchive(url, settings.ArchiveKey)
@@ -66,6 +72,7 @@ archive ends.`,
 	config.DurationVar(cmd.Flags(), &writer.Interval, "interval", 5*time.Second, "maximum time between uploads")
 	config.DurationVar(cmd.Flags(), &writer.SnapshotInterval, "snapshot-interval", time.Hour, "time between full snapshots")
 	cluster.AddKeyspace(cmd.Flags())
+	cmd.Flags().AddFlag(config.Flags(&config.Config{}).Lookup("archive-kms-key"))
 	return cmd
 }
 

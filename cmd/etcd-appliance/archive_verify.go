@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
+	"github.com/aws/smithy-go"
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
@@ -30,7 +32,7 @@ func newArchiveVerifyCommand() *cobra.Command {
 		Short: "check that the archive can be restored",
 		Long: `Check that the archive can be restored. The command rebuilds the latest revision
 from S3, verifies the checksums, and checks that no revision is missing. It
-exits with 1 if anything is wrong.
+exits with 1 if anything is wrong, and with 69 if it cannot read the archive.
 
 If you name a cluster, the command also compares the result with the running
 cluster. With only a URL, it checks the archive alone, such as a replica in
@@ -41,7 +43,7 @@ It needs disk space for a copy of the database, and changes nothing without
 		Example: `  etcd-appliance archive verify prod
   etcd-appliance archive verify s3://my-backups/prod`,
 		Args: cluster.CheckURL,
-	}, command.Spec{Needs: command.Members, Credentials: command.Instance, IsArgument: command.IsURL}, f.run)
+	}, command.Spec{Needs: command.Members, Credentials: command.Instance, HasName: command.NameUnlessURL, Lists: true, Checks: true}, f.run)
 	flags := cmd.Flags()
 	cluster.AddClusterID(flags, &f.cluster)
 	flags.BoolVar(&f.repair, "repair", false, "upload a new full snapshot if the archive is damaged, and store the result of the check in the archive")
@@ -72,10 +74,34 @@ func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
 	}
 	v, err := archive.Verify(ctx, store, f.cluster, c.SpoolDir(), live, ui.Progress(ctx))
 	if err != nil {
-		return cluster.ExplainArchive(err)
+		return verdictOf(ctx, cluster.ExplainArchive(err))
+	}
+	if c.JSON {
+		return c.PrintJSON(verified{Folder: v.Folder, Revision: v.Revision, Time: v.Time.UTC(), Live: v.Live})
 	}
 	printVerified(c.Out, v)
 	return nil
+}
+
+// verified is what archive verify --json prints for an archive that can be restored.
+type verified struct {
+	// Where the backup is, within the archive. Omitted with `--repair`.
+	Folder string `json:"folder,omitempty"`
+	// The newest revision that can be restored.
+	Revision int64 `json:"revision"`
+	// When it was archived.
+	Time time.Time `json:"time"`
+	// True if the running cluster has the same data at this revision.
+	Live bool `json:"compared_with_cluster"`
+}
+
+// verdictOf marks an error as a finding, unless only a request to AWS has failed.
+func verdictOf(ctx context.Context, err error) error {
+	_, isOfRequest := errors.AsType[*smithy.OperationError](err)
+	if ctx.Err() != nil || isOfRequest && !errors.Is(err, archive.ErrDamaged) && !errors.Is(err, archive.ErrNotFound) {
+		return err
+	}
+	return cli.Problem(err)
 }
 
 // verifyAndRepair is what the daemons run every few hours.
@@ -87,7 +113,10 @@ func (f *verifyFlags) verifyAndRepair(ctx context.Context, c *command.Call, stor
 		return err
 	}
 	if v.Damage != "" {
-		return errors.New(v.Damage)
+		return cli.Problem(errors.New(v.Damage))
+	}
+	if c.JSON {
+		return c.PrintJSON(verified{Revision: v.Revision, Time: v.Received.UTC(), Live: true})
 	}
 	fmt.Fprintf(c.Out, "revision %d of %s UTC can be restored, and the running cluster has the same data at this revision\n", v.Revision, ui.UTC(v.Received))
 	return nil

@@ -34,7 +34,7 @@ CA key in KMS. It needs network access to the members, and the permission
 kms:GetPublicKey.`,
 		Example: "  etcd-appliance ca prod > ca.pem\n" +
 			"  etcd-appliance ca --authority-key alias/etcd-prod --endpoints https://prod.etcd-prod.internal:2379 > ca.pem",
-	}, command.Spec{Prints: command.Data}, func(ctx context.Context, call *command.Call) error {
+	}, command.Spec{Prints: command.Data, Lists: true}, func(ctx context.Context, call *command.Call) error {
 		c, err := call.MemberConfig()
 		if err != nil {
 			return err
@@ -51,6 +51,9 @@ kms:GetPublicKey.`,
 		for _, member := range members {
 			ui.WaitsFor(ctx, member)
 			ca, err := fetchCA(ctx, key, member)
+			if err == nil && call.JSON {
+				return call.PrintJSON(caCertificate{PEM: string(authority.PEM(ca)), Key: key.ID()})
+			}
 			if err == nil {
 				_, err = call.Out.Write(authority.PEM(ca))
 				return err
@@ -61,6 +64,14 @@ kms:GetPublicKey.`,
 	})
 	cluster.AddMembers(cmd.Flags())
 	return cmd
+}
+
+// caCertificate is what ca --json prints.
+type caCertificate struct {
+	// The CA certificate, as PEM.
+	PEM string `json:"pem"`
+	// The ID of the CA key in KMS.
+	Key string `json:"key"`
 }
 
 // fetchCA returns the CA certificate that a member shows. It aborts the handshake then: the member

@@ -57,7 +57,7 @@ a password.`,
 		Example: "  etcd-appliance cert prod --user app\n" +
 			"  etcd-appliance cert --user app --from prod.etcd-prod.internal --authority-key alias/etcd-prod --dir /etc/app --install",
 	}, command.Spec{
-		Prints: command.Script, HasNoData: true, When: func(_ *command.Call, spec *command.Spec) { spec.Endless = f.every != 0 },
+		Prints: command.Script, HasNoData: true, Lists: true, When: func(_ *command.Call, spec *command.Spec) { spec.Endless = f.every != 0 },
 	}, f.run)
 	flags := cmd.Flags()
 	flags.StringVar(&f.User, "user", "", "`name` of the etcd user, which becomes the certificate's common name")
@@ -79,11 +79,25 @@ a password.`,
 	cmd.MarkFlagsMutuallyExclusive("user", "no-user")
 	cmd.MarkFlagsMutuallyExclusive("from", "days")
 	cmd.MarkFlagsMutuallyExclusive("install", "every")
+	cmd.MarkFlagsMutuallyExclusive("json", "every")
 	cmd.MarkFlagsOneRequired("user", "no-user")
 	return cmd
 }
 
 func (f *certificateFlags) run(ctx context.Context, call *command.Call) error {
+	if !call.JSON {
+		return f.write(ctx, call)
+	}
+	out := call.Out
+	call.Out = call.Err
+	if err := f.write(ctx, call); err != nil {
+		return err
+	}
+	call.Out = out
+	return call.PrintJSON(f.Written)
+}
+
+func (f *certificateFlags) write(ctx context.Context, call *command.Call) error {
 	if err := cmp.Or(f.SetDays(f.days), f.Check(), f.checkRenewal()); err != nil {
 		return err
 	}

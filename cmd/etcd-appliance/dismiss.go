@@ -14,8 +14,8 @@ import (
 // newDismissCommand undoes admit.
 func newDismissCommand() *cobra.Command {
 	var d access.Dismissal
-	cmd := builder.New(&cobra.Command{
-		Use:   "dismiss NAME",
+	cmd := &cobra.Command{
+		Use:   "dismiss [CLUSTER] NAME",
 		Short: "remove an application's user and access",
 		Long: `Undo admit. The command deletes the etcd user NAME, stops issuing certificates
 to its IAM roles, and ends the warning that its certificate expires. The
@@ -26,7 +26,7 @@ With authentication, the application is locked out within 10 seconds, and for
 good: its open watches end, and its certificates do not work after a restore or
 a new admit of its name. For that, all clients are disconnected once. Without
 authentication, its last certificate works until it expires.`,
-		Example: "  etcd-appliance dismiss app --stack prod",
+		Example: "  etcd-appliance dismiss prod app",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
 				return err
@@ -34,8 +34,10 @@ authentication, its last certificate works until it expires.`,
 			d.User = args[0]
 			return issuer.CheckUser(d.User)
 		},
-	}, command.Spec{
-		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, HasPublicArgs: true,
+	}
+	builder.New(cmd, command.Spec{
+		HasName: command.NameBeforeOne(cmd),
+		Needs:   command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, HasPublicArgs: true,
 	}, func(ctx context.Context, c *command.Call) error {
 		etcd, err := c.Etcd(ctx)
 		if err != nil {

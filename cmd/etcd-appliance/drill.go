@@ -61,6 +61,7 @@ it. If you interrupt it, a replacement that has started continues.`,
 		for n, act := range d.Program() {
 			c.Show("", "%d. %s", n+1, act.Title)
 		}
+		c.ReplacesInstances()
 		if !c.Confirm(ctx, "All instances will be replaced. Start?") {
 			return ui.ErrCanceled
 		}

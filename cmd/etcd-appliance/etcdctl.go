@@ -28,8 +28,8 @@ type etcdctlCall struct {
 
 func newEtcdctlCommand() *cobra.Command {
 	var e etcdctlCall
-	cmd := builder.New(&cobra.Command{
-		Use:   "etcdctl ARGUMENT...",
+	cmd := &cobra.Command{
+		Use:   "etcdctl [CLUSTER] ARGUMENT...",
 		Short: "read or write keys with etcdctl",
 		Long: `Run etcdctl, etcd's command line client, against the cluster as the etcd user
 root. You need no endpoints or certificates. The command prompts before anything
@@ -43,13 +43,17 @@ input and output are encrypted between your machine and the instance. Input is
 limited to 16 KiB, and output to 4 MiB. Local files and programs to execute are
 not sent to an instance.
 
---yes skips the prompt. It is required if you pipe input to put or txn.`,
-		Example: `  etcd-appliance etcdctl --stack prod get /app/ --prefix
-  etcd-appliance etcdctl --stack prod put /app/greeting hello
-  etcd-appliance etcdctl --stack prod member list -w table`,
-		Args: cobra.ArbitraryArgs,
-	}, command.Spec{
-		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, Prints: command.Data, PassesOn: true,
+--yes skips the prompt. It is required if you pipe input to put or txn. For a
+read, or with --yes, --json is the same as -w json.`,
+		Example: `  etcd-appliance etcdctl prod get /app/ --prefix
+  etcd-appliance etcdctl prod put /app/greeting hello
+  etcd-appliance etcdctl prod member list -w table`,
+		Args:        cobra.ArbitraryArgs,
+		Annotations: map[string]string{command.OwnWords: strings.Join(etcdctl.FirstWords(), " ")},
+	}
+	builder.New(cmd, command.Spec{
+		HasName: command.NameBefore(cmd, func(args []string) bool { return !etcdctl.IsVerb(args[0]) && slices.ContainsFunc(args, etcdctl.IsVerb) }),
+		Needs:   command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, Prints: command.Data, PassesOn: true,
 		When: e.parse, Send: e.send,
 	}, e.run)
 	cmd.Flags().BoolVar(&e.noInput, "no-input", false, "give etcdctl no input, because a relayed command's input never ends")
@@ -62,6 +66,10 @@ func (e *etcdctlCall) parse(c *command.Call, spec *command.Spec) {
 	if e.line, e.wrong = etcdctl.Parse(c.Args, os.Getenv); e.wrong != nil {
 		spec.Needs, spec.Changes = command.AWS, command.Nothing
 		return
+	}
+	if c.Flag("json") == "true" && c.Flag("dry-run") != "true" && (!e.line.Changes() || c.Flag("yes") == "true") {
+		c.Command.Flag("json").Changed = false // etcdctl prints the result
+		e.line, e.wrong = etcdctl.Parse(append([]string{"--write-out=json"}, c.Args...), os.Getenv)
 	}
 	if settings, _ := c.Config(); etcdctl.Program(&settings) == "" {
 		spec.Needs = command.Host

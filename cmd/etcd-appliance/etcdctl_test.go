@@ -24,7 +24,7 @@ func TestEtcdctl_DecidesByTheParsedLine(t *testing.T) {
 	}{
 		{[]string{"--dry-run", "del", "/a x"}, cli.ExitOK, `Runs +etcdctl del '/a x' --end`},
 		{[]string{"--dry-run", "del", "/a", "x"}, cli.ExitOK, `Runs +etcdctl del /a x --end`},
-		{[]string{"--json", "-w", "json", "get", "a"}, cli.ExitOK, `"changes": false`},
+		{[]string{"--json", "--dry-run", "-w", "json", "get", "a"}, cli.ExitOK, `"changes": false`},
 		{[]string{"--json", "-w", "get", "del", "a"}, cli.ExitOK, `"changes": true`},
 		{[]string{"del", "a", "--user", "root:secret"}, cli.ExitFailure, `--user=root:PASSWORD.*etcd at unix:.*canceled`},
 		{[]string{"put", "a"}, cli.ExitUsage, `standard input is for etcdctl put.*--yes`},

@@ -46,6 +46,9 @@ events of one instance.`,
 		if err != nil {
 			return err
 		}
+		if !c.JSON { // which has the events as they are stored
+			list = events.WithCreations(list)
+		}
 		c.Note("%s since %s UTC, from %s", cli.Plural(len(list), "event", "events"), ui.UTC(since.Time), source)
 		return printEvents(c.Out, list, c.JSON)
 	})

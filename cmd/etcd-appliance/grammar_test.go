@@ -72,13 +72,17 @@ func TestGrammar_AllCommands(t *testing.T) {
 			}
 			line := laptopLine(c)
 			lines := []string{line}
-			if before, after, isArgument := strings.Cut(line+" ", path+" prod "); isArgument {
+			if before, after, hasName := strings.Cut(line+" ", path+" prod "); hasName {
 				lines = append(lines, before+path+" --stack prod "+after)
 			} else if strings.Contains(c.Use, "CLUSTER") {
 				t.Errorf("the example %q does not name prod as its first argument", line)
 			}
+			missing := cli.ExitFailure
+			if slices.Contains([]string{"status", "preflight", "archive verify"}, path) { // 1 is their verdict
+				missing = cli.ExitUnavailable
+			}
 			for _, line := range lines {
-				if code, text := output(t, line); code != cli.ExitFailure || !strings.Contains(text, `is named "prod"`) {
+				if code, text := output(t, line); code != missing || !strings.Contains(text, `is named "prod"`) {
 					t.Errorf("%s: got the exit code %d and %q, want that prod is not found", line, code, text)
 				}
 			}
@@ -161,7 +165,7 @@ func TestGrammar_AFalseSwitchIsNotGiven(t *testing.T) {
 		if c.Name() == "allow" { // its example is a listing
 			rest = append(rest, "arn:aws:iam::123456789012:role/app", "--remove")
 		}
-		if code, text := outputOf(t, path, []string{"--yes", "--json", "--dry-run=false"}, rest); code != cli.ExitUsage {
+		if code, text := outputOf(t, path, []string{"--json", "--dry-run=false"}, slices.DeleteFunc(rest, func(word string) bool { return word == "--yes" })); code != cli.ExitUsage {
 			t.Errorf("--json with --dry-run=false: got the exit code %d and %q, want a refusal", code, text)
 		}
 	})

@@ -60,11 +60,11 @@ and those of a deleted cluster. Times are in UTC.`,
 			return cluster.CheckURL(cmd, from)
 		},
 	}
-	isArgument := command.NameBefore(cmd, func(args []string) bool {
+	hasName := command.NameBefore(cmd, func(args []string) bool {
 		keys, _ := splitLocation(args)
 		return len(keys) == 2 || len(keys) == 1 && cmd.Flags().Changed("prefix")
 	})
-	builder.New(cmd, command.Spec{Needs: command.Archive, Prints: command.Data, Lists: true, IsArgument: isArgument}, func(ctx context.Context, c *command.Call) error {
+	builder.New(cmd, command.Spec{Needs: command.Archive, Prints: command.Data, Lists: true, HasName: hasName}, func(ctx context.Context, c *command.Call) error {
 		keys, from := splitLocation(c.Args)
 		store, err := c.Archive(ctx, from)
 		if err != nil {

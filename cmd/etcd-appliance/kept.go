@@ -18,6 +18,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -178,7 +179,7 @@ writes. A copy in the archive remains until you delete it from S3.`,
 		Args:    cobra.ExactArgs(1),
 	}
 	return builder.New(cmd, command.Spec{
-		IsArgument:  command.NameBeforeOne(cmd),
+		HasName:     command.NameBeforeOne(cmd),
 		Credentials: command.Instance, Changes: command.AfterPrompt, HasNoData: true,
 		When: func(c *command.Call, spec *command.Spec) {
 			if k.needsKept(c, spec); c.Stack != nil && len(c.Stack.Instances()) > 0 {
@@ -201,6 +202,7 @@ func (k *keptData) confirmDeletion(ctx context.Context, c *command.Call) error {
 		return err
 	}
 	c.Show("Deletes", "%s (%s): %s.", cli.Escaped(item.name), item.where(), item.state())
+	c.Does(plan.Remove, "kept_data", item.name)
 	if !c.Confirm(ctx, "Delete this data?") {
 		return ui.ErrCanceled
 	}

@@ -56,8 +56,8 @@ summary.`,
 		Args:    cobra.ExactArgs(1),
 	}
 	builder.New(cmd, command.Spec{
-		IsArgument: command.NameBeforeOne(cmd),
-		Needs:      command.Host, Credentials: command.Instance, Prints: command.Data, Lists: true,
+		HasName: command.NameBeforeOne(cmd),
+		Needs:   command.Host, Credentials: command.Instance, Prints: command.Data, Lists: true,
 		When: func(c *command.Call, spec *command.Spec) {
 			k.needsKept(c, spec)
 			spec.Endless = d.limit == 0 // the daemon takes the first line for the error
@@ -140,7 +140,8 @@ func (d *keptDiff) compare(ctx context.Context, c *kept.Comparison, name string)
 func (d *keptDiff) compareFolder(ctx context.Context, c *kept.Comparison, folder string) (archive.Finding, error) {
 	f, err := c.Folder(ctx, d.store, folder, d.target.SpoolDir())
 	if daemon, failed := d.target.Config(); errors.Is(err, archive.ErrEmpty) && failed == nil && daemon.RestoresFirst() {
-		f, err = c.Folder(ctx, connect.LateArchive(daemon.RestoreFrom, ""), folder, d.target.SpoolDir())
+		source, _ := daemon.RestoreSource()
+		f, err = c.Folder(ctx, connect.LateArchive(source, ""), folder, d.target.SpoolDir())
 	}
 	if errors.Is(err, archive.ErrEmpty) {
 		return archive.Finding{Unknown: "this archive has none of its objects"}, nil

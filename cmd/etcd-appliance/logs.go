@@ -47,7 +47,7 @@ too, it shows the serial console.`,
 			return nil
 		},
 	}, command.Spec{
-		Needs: command.LogGroup, Prints: command.Script, Lists: true, IsArgument: states.IsInstanceID,
+		Needs: command.LogGroup, Prints: command.Script, Lists: true, HasName: command.NameUnlessInstance,
 		When: func(c *command.Call, spec *command.Spec) {
 			if settings, _ := c.Config(); settings.LogGroup == "" {
 				spec.Needs, f.journal = command.AWS, true

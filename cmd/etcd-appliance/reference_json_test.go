@@ -6,12 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access/apps"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/preflight"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/data/snapshot"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/diagnose/slow"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/reference"
 )
 
@@ -29,9 +33,10 @@ var jsonOutputs = []struct {
 	},
 	{"events --json", "One object per line.", []any{events.Event{}}},
 	{
-		"Plans", "With `--json`, a command that changes something prints its plan as one object, and changes nothing.",
+		"Plans and results", "A command that changes something prints one object: its plan, or with `--yes` its result.",
 		[]any{plan.Plan{}},
 	},
+	{"Errors", "One object, from a command that has failed before it has printed anything else.", []any{cli.FailedResult{}}},
 	{"list --json", "An array with one object for each cluster.", []any{lifecycle.Cluster{}}},
 	{"settings --json", "One object.", []any{settings{}}},
 	{"logs --json", "One object per line, with the fields of the log line, such as `time`, `level` and `message`, and its `instance`.", nil},
@@ -43,6 +48,12 @@ var jsonOutputs = []struct {
 			"another reason, and the last line.",
 		[]any{keptChange{}, keptDifference{}, keptSummary{}},
 	},
+	{"archive verify --json", "One object.", []any{verified{}}},
+	{"snapshot save --json", "One object, also from `restore --out`.", []any{snapshot.Saved{}}},
+	{"slow --json", "One object.", []any{slow.Report{}}},
+	{"cert --json", "One object.", []any{access.Written{}}},
+	{"ca --json", "One object.", []any{caCertificate{}}},
+	{"version --json", "One object.", []any{build{}}},
 	{"preflight --json", "An array with one object for each check.", []any{preflight.Check{}}},
 	{"apps --json", "One object. A key or prefix that is not printable text is quoted, with backslash escapes.", []any{apps.Report{}}},
 	{"allow --json", "Without a role as its argument, an array with one object for each allowed role.", []any{allowedRole{}}},

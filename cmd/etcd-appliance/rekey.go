@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/tlschange"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
@@ -14,44 +15,41 @@ import (
 
 func newRekeyCommand() *cobra.Command {
 	var f tlschange.Flags
-	var newKey string
-	var closeOld, force bool
+	var r tlschange.Rotation
 	cmd := builder.New(&cobra.Command{
 		Use:   "rekey",
 		Short: "rotate the CA key and invalidate all old certificates",
 		Long: `Replace the cluster's CA key with a new KMS key, without downtime. This
 invalidates all old certificates, for example after one was stolen.
 
-It takes three steps:
-  1. Run the command with --new-key. Each member restarts twice, one at a time.
-     Both old and new certificates then work.
-  2. Give the new key the cluster's alias, and renew all client certificates.
-  3. Run the command again with --close-old. Each member restarts once more, and
-     then rejects the old certificates.
+It takes two commands:
+  1. Without flags, it creates the key and moves the members and the stack to
+     it. Each member restarts twice, one at a time. Both old and new
+     certificates then work, and status names who has not renewed.
+  2. With --close-old, each member restarts once more, and then rejects the old
+     certificates.
 
-Step 3 first names the applications that have not renewed. If there are any,
---yes also needs --force.
+The second command first names the applications that have not renewed. If there
+are any, --yes also needs --force. During an attack, run it immediately,
+although it locks out your clients until they renew.
 
-During an attack, do step 3 immediately, although it locks out your clients
-until they renew. The guide also shows how to create the key and update the
-stack:
-` + docs.Pages + `ca-key.md#rotate-the-key
-
-The command prompts for confirmation. It needs permission to describe and tag
-the group, to describe its instances, and to read both public keys. If this
-machine can reach the members, it also needs kms:Sign.
+The new key gets the policy of the old one. To use a key of your own instead,
+add --new-key: ` + docs.Pages + `ca-key.md#rotate-the-key
 
 If you interrupt it, run it again to resume, or with --cancel before the first
 member has restarted.`,
-		Example: "  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab\n" +
-			"  etcd-appliance rekey prod --new-key 1234abcd-12ab-34cd-56ef-1234567890ab --close-old",
+		Example: `  etcd-appliance rekey prod
+  etcd-appliance rekey prod --close-old`,
 	}, command.Spec{Needs: command.Members, Credentials: command.Observer, Changes: command.AfterPrompt, HasNoData: true}, func(ctx context.Context, c *command.Call) error {
-		return f.Rekey(ctx, c, newKey, closeOld, force)
+		if c.Stack != nil {
+			r.Owner = lifecycle.KeyOwner{Session: newSession(c), Name: c.Stack.Name}
+		}
+		return f.Rekey(ctx, c, r)
 	})
 	flags := cmd.Flags()
-	config.AddSetting(flags, "new-key", &newKey, "", config.Optional(config.ParseKey)).Usage = "alias, ARN or ID of the new KMS `key`"
-	flags.BoolVar(&closeOld, "close-old", false, "reject certificates signed by the old key")
-	flags.BoolVar(&force, "force", false, "let --yes continue even if applications lose access")
+	config.AddSetting(flags, "new-key", &r.NewKey, "", config.Optional(config.ParseKey)).Usage = "alias, ARN or ID of the new KMS `key` (default: one that the command creates)"
+	flags.BoolVar(&r.CloseOld, "close-old", false, "reject certificates signed by the old key")
+	flags.BoolVar(&r.Force, "force", false, "let --yes continue even if applications lose access")
 	cli.StaysHere.Set(flags, "force")
 	cli.Public.Set(flags, "new-key")
 	cli.Selects.Set(flags, "new-key")

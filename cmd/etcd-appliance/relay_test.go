@@ -125,7 +125,7 @@ func TestRelay_SendsOnlyCommandsWithoutDataToAReleaseThatCannotEncrypt(t *testin
 		relay) echo 'etcd-appliance: unknown command "relay"' >&2; exit 78 ;;
 		version) exec echo 'etcd-appliance a9366a0a (go1.26.8, linux/amd64)' ;;
 		esac`)
-	const refusal = "runs release a9366a0a, which cannot encrypt.*update --stack prod --release self"
+	const refusal = "runs release a9366a0a, which cannot encrypt.*update prod --release self"
 	m.expect(t, "", 1, refusal, "etcdctl HERE get /SECRET-key ENDPOINT")
 	m.expect(t, "", 1, refusal, "etcdctl HERE member list --user root:SECRET-password ENDPOINT")
 	m.expect(t, "", 1, refusal+".*route", "revert HERE --prefix /SECRET-key --at 1m")

@@ -56,12 +56,14 @@ finished revert with a relative time, such as --at 10m, starts a new revert.`,
 			return cluster.CheckURL(cmd, args)
 		},
 	}, command.Spec{
-		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Resumes: true, Prints: command.Data, IsArgument: command.IsURL,
+		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Resumes: true, Prints: command.Data, HasName: command.NameUnlessURL,
 		When: func(c *command.Call, spec *command.Spec) {
-			flags, isDryRun := c.Command.Flags(), c.Flag("dry-run") == "true" || c.Flag("json") == "true"
+			flags := c.Command.Flags()
+			if r.Apply && c.Flag("json") == "true" {
+				_ = flags.Set("yes", "true") // the flag exists
+			}
+			isDryRun := c.Flag("dry-run") == "true" || c.Flag("json") == "true" && c.Flag("yes") != "true"
 			switch {
-			case isDryRun && r.Apply:
-				_ = flags.Set("yes", "true") // the flag exists, and the dry run then says that it has no effect
 			case isDryRun:
 			case c.Flag("yes") == "true":
 				_ = flags.Set("apply", "true") // every release knows this one

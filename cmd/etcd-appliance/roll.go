@@ -33,8 +33,9 @@ type rollFlags struct {
 func newRollCommand() *cobra.Command {
 	var f rollFlags
 	cmd := builder.New(&cobra.Command{
-		Use:   "roll",
-		Short: "upgrade etcd to another minor version, one member at a time",
+		Use:        "roll",
+		SuggestFor: []string{"upgrade"},
+		Short:      "upgrade etcd to another minor version, one member at a time",
 		Long: `Upgrade etcd to another minor version without downtime. The members restart one
 at a time, the leader last. The cluster needs 3 or 5 healthy members, and the
 instances must have the new version installed. Run preflight first to check
@@ -148,14 +149,18 @@ func (f *rollFlags) run(ctx context.Context, call *command.Call) error {
 	if err := f.check(ctx, call, groups, &o); err != nil {
 		return err
 	}
-	if call.DryRun {
-		switch changes, unknown := roll.Changes(ctx, &o); {
-		case unknown != nil:
-			call.Show("Unchecked", "%v", unknown)
-		case !changes:
-			call.Say(fmt.Sprintf("Nothing to change: every instance of %s runs etcd %s.", group, f.to))
-			return nil
-		}
+	changes, unknown := roll.Changes(ctx, &o, call.Terminal)
+	switch {
+	case unknown != nil && call.DryRun:
+		call.Show("Unchecked", "%v", unknown)
+	case !changes && call.DryRun:
+		call.Say(fmt.Sprintf("Nothing to change: every instance of %s runs etcd %s.", group, f.to))
+		return nil
+	case !changes:
+		call.Unchanged()
+	}
+	if changes && f.replace {
+		call.ReplacesInstances()
 	}
 	if plan := f.plan(group); call.StopsAt("Upgrades", plan) || !call.Confirm(ctx, "Upgrade "+plan+"?") {
 		return ui.ErrCanceled

@@ -36,7 +36,7 @@ instance, use --instance.
 Run it while the cluster is slow. It changes nothing.`,
 		Example: `  etcd-appliance slow prod
   etcd-appliance slow prod --for 1m`,
-	}, command.Spec{Needs: command.Members, Credentials: command.Instance}, func(ctx context.Context, c *command.Call) error {
+	}, command.Spec{Needs: command.Members, Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		if measure < time.Second {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("--for %s is too short", measure), "measure for at least 1s"))
 		}
@@ -67,6 +67,9 @@ Run it while the cluster is slow. It changes nothing.`,
 				c.Note("cannot name the applications of the clients: %v", err)
 			}
 			slow.NameClients(members, list, certificates)
+		}
+		if c.JSON {
+			return c.PrintJSON(slow.ReportOf(members, host))
 		}
 		_, err = fmt.Fprint(c.Out, slow.Text(members, host))
 		return err

@@ -56,8 +56,8 @@ instance with the newest data, or the one that you name with --instance.`,
 		Args: cobra.ExactArgs(1),
 	}
 	builder.New(cmd, command.Spec{
-		IsArgument: command.NameBeforeOne(cmd),
-		Needs:      command.Host, Credentials: command.Instance, HasNoData: true,
+		HasName: command.NameBeforeOne(cmd),
+		Needs:   command.Host, Credentials: command.Instance, HasNoData: true, Lists: true,
 		Send: func(ctx context.Context, c *command.Call) error {
 			if !fromDisk {
 				return cli.UsageError(errors.New("--instance requires --from-disk"))
@@ -89,8 +89,12 @@ instance with the newest data, or the one that you name with --instance.`,
 				c.Note("if the cluster has no quorum, --from-disk saves the data of a surviving member")
 			}
 		}
-		if _, err := snapshot.Save(ctx, c, nil, target, out); err != nil || out.IsStream() {
+		plan, err := snapshot.Save(ctx, c, nil, target, out)
+		switch {
+		case err != nil || out.IsStream():
 			return err
+		case c.JSON:
+			return snapshot.PrintSaved(c, c.Args[0], plan.Revision, plan.Time)
 		}
 		c.Say("To replace the cluster's data with it, run etcd-appliance snapshot restore " + cli.Quote(c.Args[0]))
 		return nil
@@ -129,8 +133,8 @@ If you interrupt the command, run it again to resume.`,
 		Args:    cobra.ExactArgs(1),
 	}
 	builder.New(cmd, command.Spec{
-		IsArgument: command.NameBeforeOne(cmd),
-		Needs:      command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Resumes: true, HasNoData: true, Send: snapshot.Send,
+		HasName: command.NameBeforeOne(cmd),
+		Needs:   command.Host, Credentials: command.Instance, Changes: command.AfterPrompt, Resumes: true, HasNoData: true, Send: snapshot.Send,
 	}, func(ctx context.Context, c *command.Call) (err error) {
 		if r.Stream, err = snapshot.OpenStream(ctx, c); err != nil {
 			return err

@@ -7,7 +7,10 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"sync"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 
 	"github.com/spf13/cobra"
 
@@ -35,13 +38,15 @@ On your own machine, the command reads the status that the daemons last sent to
 CloudWatch, so it needs no network access to the instances. With --instance, or
 on an instance, it queries the daemons directly.
 
-The exit code is 0 if the cluster is healthy. It is 1 if there is a problem, if
-a change such as an update is in progress, or if the status cannot be read.`,
+The exit code is 0 if the cluster is healthy, and 1 if it has a problem. It is
+75 while a change such as an update goes well, and 69 if the status cannot be
+read.`,
 		Example: `  etcd-appliance status prod
   etcd-appliance status prod --watch`,
 	}, command.Spec{
-		Needs: command.LogGroup, Credentials: command.Instance, Lists: true, HasNoData: true,
+		Needs: command.LogGroup, Credentials: command.Instance, Lists: true, Checks: true, HasNoData: true,
 		When: func(_ *command.Call, spec *command.Spec) {
+			spec.Checks = !live // a container's health check must exit with 1
 			if watch {
 				spec.Endless, spec.Prints = true, command.Data
 			}
@@ -98,20 +103,39 @@ func askAlive(ctx context.Context, c *config.Config) error {
 var errNotHealthy = errors.New("the cluster is not healthy")
 
 func showStatus(ctx context.Context, c *command.Call) error {
+	notices := alarmNotices(ctx, c)
 	v, err := c.Survey(ctx)
 	if err != nil {
 		return err
 	}
+	v.Notices = append(v.Notices, notices()...)
 	if err := printStatus(c, v); err != nil {
 		return err
 	}
 	switch {
+	case !v.IsWhole() && v.IsWorking():
+		return cli.Busy(errors.New("a change is in progress"))
 	case !v.IsWhole():
-		return errNotHealthy
+		return cli.Problem(errNotHealthy)
 	case !v.Healthy:
-		return errors.New("an application needs a new certificate")
+		return cli.Problem(errors.New("an application needs a new certificate"))
 	}
 	return nil
+}
+
+// alarmNotices reads whom the alarms notify, while the status is read. The function waits for that.
+func alarmNotices(ctx context.Context, c *command.Call) func() []string {
+	notices := sync.OnceValue(func() []string {
+		if c.Stack == nil || c.Stack.Group == "" {
+			return nil
+		}
+		if why := cloudwatch.Unheard(ctx, c.Stack.Group); why != "" {
+			return []string{why}
+		}
+		return nil
+	})
+	go notices()
+	return notices
 }
 
 func printStatus(c *command.Call, v *status.Survey) error {
@@ -134,6 +158,7 @@ func watchStatus(ctx context.Context, c *command.Call) error {
 	}
 	ticks := time.NewTicker(watchStatusEvery)
 	defer ticks.Stop()
+	notices := alarmNotices(ctx, c)
 	for {
 		v, err := c.Survey(ctx)
 		if ctx.Err() != nil {
@@ -148,6 +173,7 @@ func watchStatus(ctx context.Context, c *command.Call) error {
 		case err != nil:
 			fmt.Fprintln(c.Out, err)
 		default:
+			v.Notices = append(v.Notices, notices()...)
 			if err := printStatus(c, v); err != nil {
 				return err
 			}

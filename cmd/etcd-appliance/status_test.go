@@ -51,14 +51,17 @@ func TestStatus_ExplainsUnreachableDaemon(t *testing.T) {
 		code int
 		says []string
 	}{
-		{[]string{"--status-address", address}, cli.ExitFailure, []string{"cannot read the status of the daemon at " + address, "connection refused", "systemctl status etcd-appliance"}},
-		{[]string{"--json", "--status-address", address}, cli.ExitFailure, []string{"cannot read the status of the daemon"}},
+		{[]string{"--status-address", address}, cli.ExitUnavailable, []string{"cannot read the status of the daemon at " + address, "connection refused", "systemctl status etcd-appliance"}},
+		{[]string{"--json", "--status-address", address}, cli.ExitUnavailable, []string{"cannot read the status of the daemon"}},
 		{[]string{"--status-address", "off"}, cli.ExitUsage, []string{"flag --status-address: the status endpoint is disabled", "hint: give the daemon an address"}},
 		{[]string{"--status-address", "nowhere"}, cli.ExitUsage, []string{"is not an address to listen on"}},
 	} {
 		var out, complaints bytes.Buffer
-		if code := run(t.Context(), append([]string{"status"}, c.args...), &out, &complaints); code != c.code || out.Len() > 0 {
-			t.Errorf("%q: exit code %d, want %d; stdout %q, want none", c.args, code, c.code, &out)
+		if code := run(t.Context(), append([]string{"status"}, c.args...), &out, &complaints); code != c.code {
+			t.Errorf("%q: exit code %d, want %d", c.args, code, c.code)
+		}
+		if isJSON := c.args[0] == "--json"; isJSON != strings.HasPrefix(out.String(), `{"error":{"code":"unavailable","exit_code":69,`) || !isJSON && out.Len() > 0 {
+			t.Errorf("%q: stdout is %q, want the error only for --json", c.args, &out)
 		}
 		for _, want := range c.says {
 			if !strings.Contains(complaints.String(), want) {

@@ -123,7 +123,7 @@ func clusterFlags(fs *pflag.FlagSet, v *templates.Values) {
 	templateFlag(fs, &v.HostedZone, "hosted-zone", "elephant.example.org", "`name` of the private hosted zone, or empty for no DNS", config.Optional(parseZoneName))
 	templateFlag(fs, &v.HostedZoneID, "hosted-zone-id", "", "hosted zone `ID`; narrows the permissions and saves a lookup", config.Optional(parseZoneID))
 	templateFlag(fs, &v.Bucket, "bucket", "", "S3 `bucket` for the claim (default: the hosted zone)", config.Optional(config.ParseBucket))
-	templateFlag(fs, &v.ArchiveURL, "archive", "", "`URL` of the archive, such as s3://my-backups/prod, or none (required)", orNone(config.ParseArchive))
+	templateFlag(fs, &v.ArchiveURL, "archive", "", "`URL` of the archive, such as s3://my-backups/prod, or none (required)", orNone(config.ParseArchiveToWrite))
 	templateFlag(fs, &v.LogGroup, "log-group", "", "`name` of the CloudWatch log group, such as /etcd-appliance/prod (default: none)", config.Optional(config.ParseLogGroup))
 	templateFlag(fs, &v.Join, "join", "", "`hosts` of an existing cluster to join", config.Optional(func(text string) (string, error) {
 		hosts, err := config.ParseJoin(text)
@@ -144,7 +144,7 @@ func operatorFlags(v *templates.Values) func(*pflag.FlagSet, *templates.Values) 
 	return func(fs *pflag.FlagSet, _ *templates.Values) {
 		templateFlag(fs, &v.ClusterName, "cluster-name", "prod", "`name` of the cluster and its stack", config.ParseClusterName)
 		templateFlag(fs, &v.HostedZone, "hosted-zone", "", "`name` of the private hosted zone (default: as in create)", config.Optional(parseZoneName))
-		templateFlag(fs, &v.ArchiveURL, "archive", "", "`URL` of the archive in S3 (default: the stack's own bucket)", config.Optional(config.ParseArchive))
+		templateFlag(fs, &v.ArchiveURL, "archive", "", "`URL` of the archive in S3 (default: the stack's own bucket)", config.Optional(config.ParseArchiveToWrite))
 		config.AddSetting(fs, "group", &v.Group, "", config.Optional(parseGroup)).Usage = "`name` of the Auto Scaling group (default: the stack's)"
 		templateFlag(fs, &v.AlarmTopic, "alarm-topic", "", "`ARN` of your SNS topic for the alarms (default: the stack's own topic)",
 			arnOf("an SNS topic", `sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+`, "sns:eu-central-1:123456789012:alarms"))

@@ -63,7 +63,10 @@ func (f *Finder) find(ctx context.Context) (found states.Earlier, err error) {
 	if len(clusters) > 0 {
 		found.Own = clusters[len(clusters)-1]
 	}
-	if f.ports.From != nil {
+	if point := f.ports.FromPoint; point.Cluster != 0 { // create has checked it, and the restore reports what has changed since
+		found.Source = point.Cluster
+		found.Revision = point.Revision
+	} else if f.ports.From != nil {
 		// Waiting for a snapshot costs time. Starting without it would serve old data, and clients
 		// would write on top of that.
 		switch found.Source, err = archive.NewestCluster(ctx, f.ports.From); {

@@ -78,6 +78,9 @@ func Open(ctx context.Context, client KMS, name string) (*Key, error) {
 // ID returns the ID of the key, by which KMS finds it whatever its aliases are, and in every region of a multi-Region key.
 func (k *Key) ID() string { return k.arn[strings.LastIndexByte(k.arn, '/')+1:] }
 
+// ARN returns the key's ARN.
+func (k *Key) ARN() string { return k.arn }
+
 // Name returns the name of an authority. It contains the beginning of the key's ID, which is random: a new key is a new authority, and no program
 // confuses its certificates with those of the old one.
 func (k *Key) Name(cluster string, use Use) string {

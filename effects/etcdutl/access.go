@@ -22,6 +22,9 @@ const headerTimeout = 5 * time.Second
 
 // InheritAccess implements [archiver.Database].
 func (d *database) InheritAccess(ctx context.Context, store archive.Store, c states.RestoreData) error {
+	if d.IsCopy {
+		return nil
+	}
 	own, err := archive.ReadAccess(d.path)
 	if err != nil {
 		return err
@@ -57,13 +60,24 @@ func isSideLine(c *states.RestoreData) bool {
 	return !c.Kept && !slices.Contains(c.Replaced, c.Clusters[0])
 }
 
-// dropIAMRoles keeps the applications of a cluster from getting certificates for its copy.
-func dropIAMRoles(path string) error {
+// dropAccess keeps the applications of a cluster from getting certificates for foreign data. A copy
+// keeps only root, which the daemons need, and which then works only with a certificate.
+func (d Databases) dropAccess(path string) error {
 	access, err := archive.ReadAccess(path)
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(access.Roles(), func(role string, _ []byte) bool { return grants.AllowsIAMRole(role) })
+	const root = "root" // etcd's name for both the user and the role
+	maps.DeleteFunc(access.Roles(), func(role string, _ []byte) bool { return grants.AllowsIAMRole(role) || d.IsCopy && role != root })
+	if users := access.Users(); d.IsCopy {
+		maps.DeleteFunc(users, func(user string, _ []byte) bool { return user != root })
+		if len(users) > 0 {
+			users[root], err = proto.Marshal(&authpb.User{Name: []byte(root), Roles: []string{root}, Options: &authpb.UserAddOptions{NoPassword: true}})
+		}
+	}
+	if err != nil {
+		return err
+	}
 	return access.Write(path)
 }
 

@@ -119,6 +119,7 @@ func reservation(i *Instance) types.Reservation {
 		InstanceId:   aws.String(i.ID),
 		ImageId:      aws.String("ami-00000000000000001"),
 		InstanceType: types.InstanceTypeM5Large,
+		CpuOptions:   &types.CpuOptions{CoreCount: aws.Int32(1), ThreadsPerCore: aws.Int32(2)},
 		LaunchTime:   aws.Time(i.LaunchedAt.UTC().Truncate(time.Second)),
 		Placement:    &types.Placement{AvailabilityZone: aws.String(i.Zone)},
 		State:        ec2State(i.State),

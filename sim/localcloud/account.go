@@ -26,7 +26,8 @@ import (
 // describes it, with the range of the instances. Tests of other networks use moto.
 type compute struct {
 	*awsfake.EC2Client
-	region string
+	region  string
+	account *Account
 }
 
 const defaultVPC = awsfake.DefaultVPC
@@ -60,6 +61,7 @@ func (c compute) DescribeSubnets(_ context.Context, in *ec2.DescribeSubnetsInput
 			out.Subnets = append(out.Subnets, types.Subnet{
 				SubnetId: &id, VpcId: aws.String(defaultVPC), AvailabilityZone: aws.String(c.region + letter),
 				AvailableIpAddressCount: aws.Int32(4091), MapPublicIpOnLaunch: aws.Bool(true),
+				BlockPublicAccessStates: &types.BlockPublicAccessStates{InternetGatewayBlockMode: cmp.Or(c.account.BlockPublicAccess, types.BlockPublicAccessModeOff)},
 			})
 		}
 	}
@@ -89,7 +91,7 @@ func (c compute) DescribeVpcPeeringConnections(_ context.Context, in *ec2.Descri
 
 // instanceTypes have 2 vCPUs and 8 GiB, and all get the EBS limits of m6i.large
 // (https://docs.aws.amazon.com/ec2/latest/instancetypes/gp.html).
-var instanceTypes = map[types.InstanceType]types.ArchitectureType{"m6i.large": "x86_64", "m7i.large": "x86_64", "m6g.large": "arm64"}
+var instanceTypes = map[types.InstanceType]types.ArchitectureType{"m6i.large": "x86_64", "m7i.large": "x86_64", "m7i-flex.large": "x86_64", "m6g.large": "arm64"}
 
 func (compute) DescribeInstanceTypes(_ context.Context, in *ec2.DescribeInstanceTypesInput) (*ec2.DescribeInstanceTypesOutput, error) {
 	out := &ec2.DescribeInstanceTypesOutput{}
@@ -98,7 +100,8 @@ func (compute) DescribeInstanceTypes(_ context.Context, in *ec2.DescribeInstance
 			return nil, awsfake.Error("InvalidInstanceType", "The following supplied instance types do not exist: ["+string(name)+"]")
 		}
 		out.InstanceTypes = append(out.InstanceTypes, types.InstanceTypeInfo{
-			InstanceType: name, ProcessorInfo: &types.ProcessorInfo{SupportedArchitectures: []types.ArchitectureType{instanceTypes[name]}},
+			FreeTierEligible: aws.Bool(name == "m7i-flex.large"),
+			InstanceType:     name, ProcessorInfo: &types.ProcessorInfo{SupportedArchitectures: []types.ArchitectureType{instanceTypes[name]}},
 			VCpuInfo: &types.VCpuInfo{DefaultVCpus: aws.Int32(2)}, MemoryInfo: &types.MemoryInfo{SizeInMiB: aws.Int64(8192)},
 			EbsInfo: &types.EbsInfo{EbsOptimizedInfo: &types.EbsOptimizedInfo{
 				BaselineIops: aws.Int32(3600), BaselineThroughputInMBps: aws.Float64(81.25), MaximumIops: aws.Int32(40000), MaximumThroughputInMBps: aws.Float64(1250),
@@ -151,20 +154,23 @@ func (z zones) GetHostedZone(ctx context.Context, in *route53.GetHostedZoneInput
 	return out, err
 }
 
-// roles is IAM. Every role exists, below a path, which the ARN of a session does not show
+// roles is IAM. Every role of a person exists, below a path, which the ARN of a session does not show
 // (https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_identifiers.html).
-type roles struct{}
+type roles struct{ account *Account }
 
 func operatorARN(name string) string {
 	return "arn:aws:iam::" + awsfake.AccountID + ":role/people/" + name
 }
 
-func (roles) GetRole(_ context.Context, in *iam.GetRoleInput) (*iam.GetRoleOutput, error) {
+func (r roles) GetRole(_ context.Context, in *iam.GetRoleInput) (*iam.GetRoleOutput, error) {
+	if aws.ToString(in.RoleName) == linkedRole && r.account.LacksLinkedRole {
+		return nil, awsfake.Error("NoSuchEntity", "The role with name "+linkedRole+" cannot be found.")
+	}
 	return &iam.GetRoleOutput{Role: &iamtypes.Role{RoleName: in.RoleName, Arn: aws.String(operatorARN(aws.ToString(in.RoleName)))}}, awsfake.Refuse("iam", in)
 }
 
 func (s *Server) iam(_, _ string) http.Handler {
-	return s.query(service{"https://iam.amazonaws.com/doc/2010-05-08/", queryDialect, true, errorResponse}, roles{})
+	return s.query(service{"https://iam.amazonaws.com/doc/2010-05-08/", queryDialect, true, errorResponse}, roles{&s.account})
 }
 
 // sessionOf returns the role and the session that a caller's name stands for. ROLE@SESSION names

@@ -2,7 +2,9 @@ package localcloud
 
 import (
 	"encoding/xml"
+	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -77,7 +79,7 @@ func (d dialect) encode(b *strings.Builder, v reflect.Value) {
 
 // element writes one field. It omits nil and empty strings.
 func (d dialect) element(b *strings.Builder, name, field string, v reflect.Value) {
-	if v.Kind() == reflect.Pointer || v.Kind() == reflect.Slice {
+	if v.Kind() == reflect.Pointer || v.Kind() == reflect.Slice || v.Kind() == reflect.Map {
 		if v.IsNil() {
 			return
 		}
@@ -97,6 +99,14 @@ func (d dialect) element(b *strings.Builder, name, field string, v reflect.Value
 	case reflect.Slice:
 		for n := range v.Len() {
 			d.element(b, d.member(field), field, v.Index(n))
+		}
+	case reflect.Map:
+		entries, _ := v.Interface().(map[string]string)
+		for _, key := range slices.Sorted(maps.Keys(entries)) {
+			b.WriteString("<entry>")
+			text(b, "key", key)
+			text(b, "value", entries[key])
+			b.WriteString("</entry>")
 		}
 	case reflect.Struct:
 		if at, ok := v.Interface().(time.Time); ok {

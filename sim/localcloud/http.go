@@ -34,7 +34,7 @@ func presigned(query url.Values, now time.Time) string {
 func (s *Server) Handler() http.Handler {
 	services := map[string]func(caller, region string) http.Handler{
 		"ec2": func(caller, region string) http.Handler {
-			return s.query(ec2Service, compute{s.cloud.EC2(caller).In(region), region})
+			return s.query(ec2Service, compute{s.cloud.EC2(caller).In(region), region, &s.account})
 		},
 		"autoscaling": func(caller, region string) http.Handler {
 			return s.query(autoScalingService, groups{s.cloud.AutoScaling(caller).In(region), s})
@@ -43,7 +43,9 @@ func (s *Server) Handler() http.Handler {
 		"route53": func(caller, _ string) http.Handler { return s.route53(zones{s.cloud.Route53(caller), s.zoneVPCs}) },
 		"s3":      func(caller, _ string) http.Handler { return s.s3(s.cloud.S3(caller)) },
 		"kms":     func(caller, region string) http.Handler { return s.kms.serve(region, s.principalOf(caller)) },
-		"logs":    s.logs, "monitoring": s.alarms, "iam": s.iam, "ssm": s.ssm,
+		"logs":    s.logs, "monitoring": s.alarms, "iam": s.iam, "ssm": s.ssm, "sns": s.sns,
+		"freetier":      s.accountCall("freetier", "GetAccountPlanState", accountPlan),
+		"servicequotas": s.accountCall("servicequotas", "GetServiceQuota", serviceQuota),
 		"cloudformation": func(caller, region string) http.Handler {
 			return s.query(cloudFormationService, stacks{s.stacks, s, caller, region})
 		},
@@ -86,7 +88,7 @@ func (s *Server) invoke(ctx context.Context, client any, action string, set func
 
 // statuses maps error codes to the HTTP status, if that is not 400.
 var statuses = map[string]int{
-	"NoSuchHostedZone": 404, "NoSuchChange": 404, "HostedZoneAlreadyExists": 409,
+	"NoSuchEntity": 404, "NoSuchHostedZone": 404, "NoSuchChange": 404, "HostedZoneAlreadyExists": 409,
 	"NoSuchBucket": 404, "NoSuchKey": 404, "NotFound": 404, "NoSuchUpload": 404, "BucketAlreadyOwnedByYou": 409, "BucketNotEmpty": 409,
 	"PreconditionFailed": 412, "NotImplemented": 501,
 	"RequestLimitExceeded": 503, "SlowDown": 503, "ServiceUnavailable": 503, "Unavailable": 503,

@@ -32,13 +32,14 @@ type signingKey struct {
 	disabled        bool
 	pendingDeletion bool // its deletion is scheduled
 	policy          string
+	description     string
 }
 
 // kmsRequest has the fields of all supported actions.
 type kmsRequest struct {
 	KeyId, KeySpec, KeyUsage, AliasName, TargetKeyId, MessageType, SigningAlgorithm string
 	Message                                                                         []byte
-	Policy                                                                          string
+	Policy, Description                                                             string
 	BypassPolicyLockoutSafetyCheck                                                  bool
 
 	principal string // the caller's role
@@ -136,7 +137,7 @@ func (m *keyManagement) createKey(region string, in *kmsRequest) (any, error) {
 	if m.keys == nil {
 		m.keys, m.aliases = map[string]*signingKey{}, map[string]string{}
 	}
-	m.keys[arn] = &signingKey{private: private, spec: in.KeySpec, policy: in.Policy}
+	m.keys[arn] = &signingKey{private: private, spec: in.KeySpec, policy: in.Policy, description: in.Description}
 	return map[string]any{"KeyMetadata": map[string]any{"KeyId": name, "Arn": arn, "KeySpec": in.KeySpec, "KeyUsage": in.KeyUsage, "KeyState": "Enabled", "Enabled": true}}, nil
 }
 
@@ -204,7 +205,7 @@ func (m *keyManagement) describeKey(region string, in *kmsRequest) (any, error) 
 	if key.pendingDeletion {
 		state = "PendingDeletion"
 	}
-	return map[string]any{"KeyMetadata": map[string]any{"KeyId": path.Base(arn), "Arn": arn, "KeySpec": key.spec, "KeyState": state}}, nil
+	return map[string]any{"KeyMetadata": map[string]any{"KeyId": path.Base(arn), "Arn": arn, "KeySpec": key.spec, "KeyState": state, "Description": key.description}}, nil
 }
 
 func (m *keyManagement) keyPolicy(region string, in *kmsRequest) (any, error) {

@@ -121,7 +121,7 @@ func (c *recordedCall) requests() []Request {
 		return []Request{c.forRoute53()}
 	case "monitoring":
 		return []Request{{Action: "cloudwatch:" + path.Base(c.Request.URL.Path), Resource: "*"}}
-	case "kms", "logs", "ssm":
+	case "kms", "logs", "ssm", "freetier", "servicequotas":
 		return c.forJSON()
 	}
 	return []Request{c.forQuery()}
@@ -134,6 +134,11 @@ func (c *recordedCall) forQuery() Request {
 	switch stack := cmp.Or(form.Get("StackName"), form.Get("ChangeSetName")); {
 	case c.service == "cloudformation" && stack != "":
 		r.Resource = cmp.Or(c.stacks.ID(stack), c.arn(c.service, "stack/"+stack+"/*"))
+	case c.service == "sns":
+		r.Resource = form.Get("TopicArn")
+	case action == "CreateServiceLinkedRole":
+		r.Resource = "arn:aws:iam::" + awsfake.AccountID + ":role/aws-service-role/" + form.Get("AWSServiceName") + "/" + linkedRole
+		r.Context = map[string]any{"iam:AWSServiceName": form.Get("AWSServiceName")}
 	case c.service == "iam":
 		r.Resource = operatorARN(form.Get("RoleName"))
 	case c.service == "autoscaling" && !strings.HasPrefix(action, "Describe"):
@@ -170,6 +175,7 @@ func (c *recordedCall) forJSON() []Request {
 	var in struct {
 		KeyID, AliasName, SigningAlgorithm, LogGroupName, LogStreamName, DocumentName string
 		InstanceIDs, Names                                                            []string
+		Tags                                                                          []any
 	}
 	_ = json.Unmarshal(c.body, &in) // the service refuses what cannot be parsed
 	_, action, _ := strings.Cut(c.Header.Get("X-Amz-Target"), ".")
@@ -188,6 +194,11 @@ func (c *recordedCall) forJSON() []Request {
 			all = append(all, c.forInstance(r.Action, id))
 		}
 		return all
+	case action == "CreateKey":
+		r.Context = map[string]any{"aws:RequestedRegion": c.region, "kms:KeyUsage": signVerify}
+		if len(in.Tags) > 0 {
+			return []Request{r, {Action: "kms:TagResource", Resource: "*", Context: r.Context}}
+		}
 	case c.service == "kms" && action != "ListAliases":
 		c.kms.mu.Lock()
 		defer c.kms.mu.Unlock()

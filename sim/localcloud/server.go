@@ -1,8 +1,8 @@
 // Package localcloud serves awsfake over real HTTP and DNS on loopback. It is the
 // AWS of the demo and of the end-to-end tests, and works with the aws command line.
 //
-// One endpoint serves EC2, Auto Scaling, Route53, S3, KMS, STS, IAM, CloudWatch,
-// CloudFormation and Systems Manager. The credential scope
+// One endpoint serves EC2, Auto Scaling, Route53, S3, KMS, STS, IAM, CloudWatch, SNS,
+// CloudFormation, Systems Manager, Service Quotas and Free Tier. The credential scope
 // in the signature of a request selects the service, and the access key ID is the
 // name of the caller. Every instance has its own loopback address with a metadata
 // service. A Launcher starts the processes of the instances.
@@ -82,12 +82,14 @@ type Server struct {
 	// machines is the metadata service of all machines; nil without Options.Network.
 	machines *http.Server
 
-	mu         sync.Mutex // guards the next five
+	mu         sync.Mutex // guards the next seven
 	cloud      *awsfake.Cloud
 	monitoring map[string]*monitoring // by region
 	signals    map[string]string      // by stack
 	activities []*activity            // the oldest first
 	zoneVPCs   map[string]route53types.VPC
+	account    Account
+	topics     map[string]*topic
 
 	wake chan struct{} // the cloud has changed, and so may its next event
 	work *work         // launches and kills, in order
@@ -109,6 +111,7 @@ func New(o Options) (*Server, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Server{opt: o, wake: make(chan struct{}, 1), work: newWork(o.Network != nil), stop: stop}
 	s.monitoring, s.signals = map[string]*monitoring{}, map[string]string{}
+	s.topics = map[string]*topic{}
 	s.missing.answers = map[dns.Question]cachedAnswer{}
 	s.opt.Cloud.Now, s.zoneVPCs = time.Now, map[string]route53types.VPC{}
 	s.stacks = &stack.Service{Context: ctx, Drop: s.drop, IsSignaled: func(name string) bool { return s.Signal(name) == "SUCCESS" }}

@@ -3,6 +3,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,8 +19,10 @@ import (
 
 // Exit codes. A service manager can use them to decide whether to restart the program.
 const (
-	ExitOK      = 0
-	ExitFailure = 1 // the command was valid, but failed
+	ExitOK          = 0
+	ExitFailure     = 1  // the command was valid, but failed, or its check has found a problem
+	ExitUnavailable = 69 // a check could not look; EX_UNAVAILABLE of sysexits.h
+	ExitBusy        = 75 // a check has found a change in progress; EX_TEMPFAIL
 	// ExitUsage means that the command line or the configuration is wrong, so a restart does not help. It is EX_CONFIG of sysexits.h and
 	// not the usual 2, because a Go program exits with 2 after a panic or a fatal error of the runtime: the systemd units restart the
 	// daemon after every status but this one.
@@ -50,6 +53,11 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stdout, stderr
 		}
 		return prepare(cmd, args)
 	}
+	var jsonOut *watched // only then, because a wrapped output is no terminal
+	if wantsJSON(longFlags(root, args)) {
+		jsonOut = &watched{Writer: stdout}
+		stdout = jsonOut
+	}
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	root.SetArgs(longFlags(root, args))
@@ -62,20 +70,20 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stdout, stderr
 	if err == nil {
 		return ExitOK
 	}
-	if code, isExit := errors.AsType[Exit](err); isExit {
-		return int(code)
+	if !reached {
+		err = UsageError(err)
 	}
-	var usage usageError
-	wrongUsage := !reached || errors.As(err, &usage)
-	hint := HintOf(err)
-	if hint == "" && wrongUsage {
-		hint = cmd.CommandPath() + " --help shows how it is used"
+	f := Describe(err)
+	if _, isPrinted := errors.AsType[Exit](err); !isPrinted {
+		if f.Hint == "" && f.ExitCode == ExitUsage {
+			f.Hint = cmd.CommandPath() + " --help shows how it is used"
+		}
+		printError(PrintableWriter{stderr}, root.Name(), err, f.Hint)
 	}
-	printError(PrintableWriter{stderr}, root.Name(), err, hint)
-	if wrongUsage {
-		return ExitUsage
+	if jsonOut != nil && !jsonOut.isUsed.Load() {
+		_ = json.NewEncoder(stdout).Encode(FailedResult{f}) // the exit code already says that it has failed
 	}
-	return ExitFailure
+	return f.ExitCode
 }
 
 // longFlags also accepts long flags with one hyphen, as Go's own tools do. This is not ambiguous,
@@ -141,8 +149,12 @@ func unknownCommand(root *cobra.Command, args []string) error {
 	for _, c := range root.Commands() {
 		names = append(names, c.Name())
 	}
+	near := Nearest(args[0], names)
+	if i := slices.IndexFunc(root.Commands(), func(c *cobra.Command) bool { return slices.Contains(c.SuggestFor, args[0]) }); i >= 0 {
+		near = names[i]
+	}
 	hint := root.CommandPath() + " --help lists the commands"
-	if near := Nearest(args[0], names); near != "" {
+	if near != "" {
 		hint = fmt.Sprintf("did you mean %q?", near)
 	}
 	return WithHint(fmt.Errorf("unknown command %q", args[0]), hint)

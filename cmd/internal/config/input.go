@@ -68,7 +68,8 @@ func QueryWarning(location string) string {
 
 // misread returns a warning for each input that does not mean what it seems to.
 func (c *Config) misread() (warnings []string) {
-	for _, location := range []string{c.Archive, c.RestoreFrom} {
+	source, _ := c.RestoreSource()
+	for _, location := range []string{c.Archive, source} {
 		if warning := QueryWarning(location); warning != "" {
 			warnings = append(warnings, warning)
 		}

@@ -209,27 +209,27 @@ func (l *life) upgrade() {
 // rekey follows "Rotate the key" in docs/ca-key.md.
 func (l *life) rekey() {
 	defer l.stopsInOrder()()
-	steps, m := stepsFor(l.t, "ca-key.md", 3), l.login(l.Latest().InService()[0])
+	steps, m := stepsFor(l.t, "ca-key.md", 2), l.login(l.Latest().InService()[0])
 	old, err := l.ClientTLS(l.ctx, "root")
 	l.must(err)
 	m.run("export ROLE=operator key=" + l.nextKey) // the page asks for credentials that may set tags
-	l.t.Log(m.run(steps[0]))
+	closeOld, useOwn := steps[0], steps[1]
+	l.t.Log(m.run(useOwn))
 	l.untrusted = nil
 	l.check() // the clients still have their old files
 
-	l.t.Log(m.run(steps[1]))
 	l.perform(acts.LoseLeader(l, 3)) // its replacement finds the new key, and must accept the old one
 	l.check()
 
 	const stale = "kubernetes loses access"
 	m = l.login(l.Latest().InService()[0])
 	m.run("export ROLE=operator key=" + l.nextKey)
-	if out := m.run(strings.TrimSpace(steps[2]) + " --dry-run"); !strings.Contains(out, stale) {
+	if out := m.run(strings.TrimSpace(closeOld) + " --dry-run"); !strings.Contains(out, stale) {
 		l.t.Errorf("the plan lacks %q:\n%s", stale, out)
 	}
 	l.run(renewRoot + "\netcd-appliance cert --user app --stack releaseetcd") // the cluster records this one
 	l.renewKubernetes()
-	out := m.run(steps[2])
+	out := m.run(closeOld)
 	l.t.Log(out)
 	if strings.Contains(out, "WARNING") {
 		l.t.Error("the plan has a warning, although all applications have renewed")

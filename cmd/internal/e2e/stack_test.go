@@ -89,12 +89,12 @@ func TestStack_NameIsEnough(t *testing.T) {
 	prompts["allow arn:aws:iam::123456789012:role/app --remove"] = "Removes"
 	expect("roll --to 3.7 --cancel --json"+dns, 0, `(?s)"changes": false.*Nothing to cancel`)
 	for change, label := range prompts {
-		expect(change+" --yes --json", 0, `(?s)warning: --json is a dry run.*"account": "123456789012".*"dry_run": true,\s+"changes": true.*"label": "`+label)
+		expect(change+" --json", 0, `(?s)"account": "123456789012".*"dry_run": true,\s+"changes": true.*"label": "`+label)
 	}
-	for _, same := range []string{"etcdctl get SECRET-other", "allow arn:aws:iam::123456789012:role/app --user app", "roll --to 3.7" + dns, "unlock"} {
+	for _, same := range []string{"etcdctl get SECRET-other --dry-run", "allow arn:aws:iam::123456789012:role/app --user app", "roll --to 3.7" + dns, "unlock"} {
 		expect(same+" --json", 0, `"changes": false`)
 	}
-	expect("revert --prefix SECRET-none --at 1s --json", 0, `"changes": false,\s+"revision": \d+`)
+	expect("revert --prefix SECRET-none --at 1s --json", 0, `(?s)"changes": false,.*"revision": \d+`)
 	expect("etcdctl get SECRET-other", 0, "^SECRET-other\n1\n$")
 	expect("etcdctl auth status", 0, "Status: true")
 	expect("allow --json", 0, `"user":"app"`)
@@ -108,7 +108,7 @@ func TestStack_NameIsEnough(t *testing.T) {
 	expect("roll --to 3.7 --yes --nameserver "+r.Cloud.DNS(), 0, "Every instance of releaseetcd runs etcd 3.7")
 	expect("drill --nameserver "+r.Cloud.DNS(), 1, "(?s)terminate the leader.*canceled: nothing was changed")
 	expect("restore --cluster --at 5m", 1, `\n  aws ssm start-session --region eu-central-1 --target i-\w+\n  sudo etcd-appliance restore --at=5m --cluster\n`)
-	expect("status --stack other", 1, `no stack, cluster or auto-scaling group is named "other" in eu-central-1`)
+	expect("status --stack other", 69, `no stack, cluster or auto-scaling group is named "other" in eu-central-1`)
 
 	r.Cloud.SetOutage("logs", localcloud.Hanging)
 	replaceOther(ctx, t, r, first.ID)

@@ -34,6 +34,8 @@ var assumptions = []struct {
 	{"change-set-propagation", (*seen).propagation},
 	{"delete-waits-for-hooks", (*seen).hooksOfDeletion},
 	{"run-command-delivery", (*seen).delivery},
+	{"new-linked-role", never("the walk cannot make an account new")},
+	{"plan-of-old-account", never("the walk does not know the account's plan")},
 	{"alarm-reason", never("no certificate expires, and nothing subscribes to the alarms")},
 	{"alarm-evaluation-range", (*seen).alarms},
 	{"listing-lag", (*seen).listingLag},

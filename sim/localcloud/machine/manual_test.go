@@ -44,6 +44,7 @@ type reader struct {
 var preparations = map[string]func(*reader, *testing.T){
 	"with etcd 3.6": func(r *reader, t *testing.T) {
 		r.types(t, "", 0, "prod is ready", "create prod --yes --email you@example.org --etcd-version 3.6 --set OnQuorumLoss=wait"+unprinted())
+		cloud.ConfirmSubscriptions()
 		for _, pair := range []string{"/app/config v1", "/app/users/ana admin", "/app/users/ben reader"} {
 			r.types(t, "", 0, "OK", "etcdctl --stack prod --yes put "+pair)
 		}
@@ -178,6 +179,7 @@ func (r *reader) enters(t *testing.T, step transcript.Step, line string) (screen
 	shell.Dir, shell.Env = cmd.Dir, append(cmd.Env, "PATH="+filepath.Dir(program)+":"+os.Getenv("PATH"))
 	shell.Stdin = strings.NewReader(step.Input())
 	out, err := shell.CombinedOutput()
+	cloud.ConfirmSubscriptions() // as the first page tells the reader
 	return step.Screen(string(out)), err != nil
 }
 

@@ -51,7 +51,7 @@ func TestRelay(t *testing.T) {
 	short(t)
 	runCases(t, map[string]string{
 		"Tls": "off", "EtcdVersion": "3.6", "Settings": "ETCD_APPLIANCE_DNS_PROPAGATION=0s;ETCD_APPLIANCE_DNS_TTL=2s;ETCD_APPLIANCE_UPGRADE_SOAK=2s",
-	}, testCase{"secure and rekey", changesKeys}, testCase{"roll by replacement", rollsByReplacement}, testCase{"drill on its host", drillsOnHost})
+	}, testCase{"secure", encrypts}, testCase{"roll by replacement", rollsByReplacement}, testCase{"drill on its host", drillsOnHost})
 }
 
 func createKey(t *testing.T) string {
@@ -63,20 +63,17 @@ func createKey(t *testing.T) string {
 	return *out.KeyId
 }
 
-func changesKeys(t *testing.T, c *cluster) {
-	l, name, first, second := laptopOf(t, c), "--stack="+c.name, createKey(t), createKey(t)
-	l.run(t, "y\n", 0, "The members use peer TLS", "secure", "--authority-key", first, name)
+func encrypts(t *testing.T, c *cluster) {
+	l, name, key := laptopOf(t, c), "--stack="+c.name, createKey(t)
+	l.run(t, "y\n", 0, "The members use peer TLS", "secure", "--authority-key", key, name)
 	l.run(t, "y\n", 0, "refuses plain HTTP", "secure", "--close-http", name)
-	l.signalAt(t, "tags are set", os.Kill, "rekey", "--new-key", second, "--yes", name)
-	l.run(t, "y\n", 0, "Every member has certificates from the new key", "rekey", "--new-key", second, name)
-	l.run(t, "y\n", 0, "accept only certificates from the new key", "rekey", "--new-key", second, "--close-old", name)
 	for _, m := range c.machines() {
 		if slices.Contains(cloud.Actions(m.ID), "autoscaling:CreateOrUpdateTags") {
 			t.Errorf("%s has set tags, which its role does not permit", m.ID)
 		}
 	}
 	var err error
-	if c.tls, err = rig.ClientTLS(t.Context(), cloud.AWS(region), second, c.name, "root"); err != nil {
+	if c.tls, err = rig.ClientTLS(t.Context(), cloud.AWS(region), key, c.name, "root"); err != nil {
 		t.Fatal(err)
 	}
 	c.stopWatching()

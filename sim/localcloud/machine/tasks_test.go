@@ -102,7 +102,6 @@ const allHealthy = "^Healthy. 3 of 3"
 func (u user) createsShop(t *testing.T) {
 	// With the stack's 15 s, the automatic recovery would come before the remedy is pasted.
 	create := "create shop --instances 1 --set Authentication=off --email you@example.org --env ETCD_APPLIANCE_DNS_TTL=2s --env ETCD_APPLIANCE_DNS_PROPAGATION=0s --env ETCD_APPLIANCE_RECOVER_AFTER=5m --release " + release
-	u.types(t, "", 0, `"changes": true.*"label": "Cost"`, create+" --json")
 	cloud.FailFirstLaunch(u.group())
 	u.types(t, "y\n", 0, "Authentication Failure.*waiting for the instances to form.*shop is ready.*confirm the email", create)
 	u.types(t, "", 0, "OnQuorumLoss +recover.*Endpoint +https://shop.*ETCD_APPLIANCE_DNS_TTL +2s", "settings shop")
@@ -251,7 +250,7 @@ func (u user) pastesRemedy(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, remedy := u.awaits(t, "automatically within")
-	u.types(t, "", 1, "To do it now, run `etcd-appliance recover --stack shop`", "status shop")
+	u.types(t, "", 1, "To do it now, run `etcd-appliance recover shop`", "status shop")
 	u.types(t, "y\n", 1, "only copy", "replace shop "+members[2].Instance)
 	u.signalAt(t, "?", os.Kill, strings.Fields(pasted(t, remedy))...) // as if the connection dropped
 	u.types(t, "y\n", 0, "resuming the same command, which was started on "+members[2].Instance+".*Keeps +all writes.*The new cluster is serving", pasted(t, remedy))

@@ -3,7 +3,6 @@ package machine_test
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -295,16 +294,10 @@ func keptToPolicies(t *testing.T, expected ...string) {
 	policy := operatorPolicy(t, walkName)
 	iamtest.Allows(t, "the operator", policy, cloud.TakeRequests(walkCaller), expected...)
 	more, err := exec.CommandContext(t.Context(), walkProgram, "--account", awsfake.AccountID, "--policy").Output()
-	var operator, walk struct {
-		Version   string
-		Statement []any
-	}
-	if err := errors.Join(err, json.Unmarshal([]byte(policy), &operator), json.Unmarshal(more, &walk)); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
-	walk.Statement = append(walk.Statement, operator.Statement...)
-	both, _ := json.Marshal(walk) // it was JSON
-	iamtest.Allows(t, "the walk", string(both), cloud.TakeRequests(walkCaller+localcloud.WalkSuffix), "cloudformation:ListStacks")
+	iamtest.Allows(t, "the walk", joinPolicies(t, policy, string(more)), cloud.TakeRequests(walkCaller+localcloud.WalkSuffix), "cloudformation:ListStacks")
 }
 
 // TestInterruptedWalk stops the walk in four ways, at four steps, in an account with another

@@ -1,11 +1,13 @@
 package stack
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatch"
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatch/types"
+	"github.com/aws/aws-sdk-go-v2/service/sns"
 )
 
 func createAlarm(s *Stack, id string) (attributes, error) {
@@ -28,4 +30,24 @@ func createAlarm(s *Stack, id string) (attributes, error) {
 	}
 	_, err = cloudwatch.NewFromConfig(s.aws).PutMetricAlarm(s.ctx, in)
 	return attributes{"Ref": aws.ToString(in.AlarmName)}, err
+}
+
+func createTopic(s *Stack, id string) (attributes, error) {
+	p, err := s.properties(id)
+	if err != nil {
+		return nil, err
+	}
+	out, err := sns.NewFromConfig(s.aws).CreateTopic(s.ctx, &sns.CreateTopicInput{Name: aws.String(cmp.Or(aws.ToString(p.text("TopicName")), s.nameOf(id)))})
+	if err != nil {
+		return nil, err
+	}
+	return attributes{"Ref": *out.TopicArn}, nil
+}
+
+func createSubscription(s *Stack, id string) (attributes, error) {
+	p, err := s.properties(id)
+	if err == nil {
+		_, err = sns.NewFromConfig(s.aws).Subscribe(s.ctx, &sns.SubscribeInput{TopicArn: p.text("TopicArn"), Protocol: p.text("Protocol"), Endpoint: p.text("Endpoint")})
+	}
+	return attributes{"Ref": s.nameOf(id)}, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/sns"
 )
 
 var errRetained = errors.New("retained")
@@ -29,6 +30,8 @@ func (s *Stack) remove(id string, retaining []string) (err error) {
 		_, err = kms.NewFromConfig(s.aws).DeleteAlias(s.ctx, &kms.DeleteAliasInput{AliasName: name})
 	case s.typeOf(id) == "AWS::Route53::HostedZone":
 		_, err = route53.NewFromConfig(s.aws).DeleteHostedZone(s.ctx, &route53.DeleteHostedZoneInput{Id: name})
+	case s.typeOf(id) == "AWS::SNS::Topic":
+		_, err = sns.NewFromConfig(s.aws).DeleteTopic(s.ctx, &sns.DeleteTopicInput{TopicArn: name})
 	case s.typeOf(id) == "AWS::S3::Bucket":
 		_, err = s3.NewFromConfig(s.aws, pathStyle).DeleteBucket(s.ctx, &s3.DeleteBucketInput{Bucket: name})
 	case s.typeOf(id) == "AWS::EC2::Instance":

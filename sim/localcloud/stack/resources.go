@@ -51,8 +51,8 @@ func init() { // not in the declaration, because the functions refer to the tabl
 		"AWS::Route53::HostedZone":       {createZone, nil},
 		"AWS::S3::Bucket":                {createBucket, nil},
 		"AWS::S3::BucketPolicy":          {accept, nil},
-		"AWS::SNS::Subscription":         {accept, nil},
-		"AWS::SNS::Topic":                {accept, nil},
+		"AWS::SNS::Subscription":         {createSubscription, nil},
+		"AWS::SNS::Topic":                {createTopic, nil},
 	}
 }
 

@@ -58,8 +58,25 @@ type Certificate struct {
 	// otherSource is the address from which a timer renews these files, if that is not From.
 	otherSource string
 
+	// Written describes the files once they are written.
+	Written Written
+
 	signElsewhere func(crypto.PublicKey) (certificate, ca *x509.Certificate, err error)
 	signed        func(*x509.Certificate) // is called when this program has signed; may be nil
+}
+
+// Written is what cert --json prints.
+type Written struct {
+	// The cluster's client URL.
+	Endpoint string `json:"endpoint"`
+	// The path of the CA certificate.
+	CA string `json:"ca_file"`
+	// The path of the certificate.
+	Cert string `json:"cert_file"`
+	// The path of its private key.
+	Key string `json:"key_file"`
+	// When the certificate expires.
+	NotAfter time.Time `json:"not_after"`
 }
 
 // Check returns a usage error unless the files can be written.
@@ -146,6 +163,7 @@ func (f *Certificate) Write(ctx context.Context, c *config.Config) (*x509.Certif
 		}
 		return nil, err
 	}
+	f.Written.NotAfter = certificate.NotAfter
 	err = errors.Join(files.ca.replace(authority.PEM(ca)), files.cert.replace(authority.PEM(certificate)))
 	if owner != nil {
 		err = errors.Join(err, owner.receive(files, f.KeepsOwner))
@@ -196,6 +214,10 @@ func (f *Certificate) printSettings(ctx context.Context, c *config.Config, out i
 	if f.From == "" {
 		address = clusterAddress(ctx, c)
 	}
+	f.Written.Endpoint = fmt.Sprintf("https://%s:%d", address, c.ClientPort)
+	f.Written.CA = filepath.Join(dir, "ca.pem")
+	f.Written.Cert = filepath.Join(dir, f.name()+".pem")
+	f.Written.Key = filepath.Join(dir, f.name()+".key")
 	fmt.Fprintf(out, `# %[2]s
 # etcdctl:
 export ETCDCTL_ENDPOINTS=https://%[3]s:%[4]d
@@ -254,13 +276,13 @@ func (f *Certificate) explainDenial(ctx context.Context, c *config.Config, err e
 	if !isAWS || !isAnswer || operation.Operation() != "Sign" || answer.ErrorCode() != "AccessDeniedException" {
 		return err
 	}
-	admit := "admit " + f.User
+	words := f.User
 	if f.commonName() == "" {
-		admit = "admit " + cmp.Or(f.User, "NAME") + " --prefix PREFIX --no-user"
+		words = cmp.Or(f.User, "NAME") + " --prefix PREFIX --no-user"
 	}
 	return cli.WithHint(err, fmt.Sprintf("only the cluster's instances and its operator may sign. To let this machine renew with its own IAM role, have the operator run\n"+
-		"  etcd-appliance %s --role %s --stack %s\nand then run the step that it prints on this machine, with --dir %s. That replaces the timer",
-		admit, ownRole(ctx), cli.Quote(cmp.Or(c.ClusterName, "CLUSTER")), cli.Quote(f.Dir)))
+		"  etcd-appliance admit %s %s --role %s\nand then run the step that it prints on this machine, with --dir %s. That replaces the timer",
+		cli.Quote(cmp.Or(c.ClusterName, "CLUSTER")), words, ownRole(ctx), cli.Quote(f.Dir)))
 }
 
 // ownRole returns the IAM role of this program, or a placeholder.

@@ -10,6 +10,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 )
@@ -86,9 +87,12 @@ func (d *Dismissal) show(t *ui.Terminal, a *admission, isPresent bool) {
 	}
 	for _, role := range a.IAMRoles {
 		t.Show("Removes", "%s, which then gets no certificates", cli.Escaped(role))
+		t.Sets("iam_role", role, d.User, "")
 	}
 	if a.Exists {
 		t.Show("Deletes", "the user %s, which may %s; its keys stay", a.User, describe(a.Permissions))
+		t.Does(plan.Remove, "user", a.User)
+		recordGrants(t, a.Permissions, nil)
 	}
 	a.showCertificate(t)
 	if a.state.IsEnforced {

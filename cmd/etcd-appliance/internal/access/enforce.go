@@ -12,6 +12,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
@@ -35,6 +36,9 @@ type Grants struct {
 	User        string              // the application's, in etcd
 	Wanted      []grants.Permission // its whole grant afterwards
 	Lost        []grants.Permission
+	Had         []grants.Permission
+	IsNew       bool // the user does not exist yet
+	HadRole     bool
 	Overlaps    []grants.Overlap
 	IsUnchanged bool   // it has its grant and its IAM role already
 	CA          []byte // the certificate of the CA for clients, in DER, if the query has run on an instance
@@ -64,6 +68,10 @@ func (a *Application) Query(c *cluster.Cluster) relay.Query[Grants] {
 			IsEnforced: state.IsEnforced, User: state.Application(a.User).User, Wanted: a.wanted(state), Lost: a.lost(state),
 			Overlaps: state.Overlaps(a.User, a.permissions()), IsUnchanged: len(a.changes(state)) == 0,
 		}
+		app := state.Application(a.User)
+		g.Had = app.Permissions
+		g.IsNew = !app.Exists
+		g.HadRole = slices.Contains(app.IAMRoles, string(a.Role))
 		if ca, err := authority.Read(etcd.Config.TLS.Clients.CA); err == nil && etcd.Config.HasAuthority() {
 			g.CA = ca.Raw
 		}
@@ -229,5 +237,32 @@ func (a *Application) ShowPlan(t *ui.Terminal, g *Grants) {
 	}
 	if a.GetsPassword {
 		t.Show("Replaces", "the password of %s", g.User)
+	}
+}
+
+// RecordChanges is [Application.ShowPlan] for --json.
+func (a *Application) RecordChanges(t *ui.Terminal, g *Grants) {
+	if g.IsNew {
+		t.Does(plan.Add, "user", g.User)
+	}
+	recordGrants(t, slices.Concat(g.Had, g.Lost), g.Wanted)
+	if a.Role != "" && !g.HadRole {
+		t.Sets("iam_role", string(a.Role), "", a.User)
+	}
+	if a.Enforce && !g.IsEnforced {
+		t.Sets("authentication", "cluster", "off", "on")
+	}
+}
+
+// recordGrants names each grant by its first key.
+func recordGrants(t *ui.Terminal, before, after []grants.Permission) {
+	accessIn := func(list []grants.Permission, key []byte) string {
+		if i := slices.IndexFunc(list, func(p grants.Permission) bool { return bytes.Equal(p.Key, key) }); i >= 0 {
+			return strings.ToLower(list[i].Type().String())
+		}
+		return ""
+	}
+	for _, p := range slices.Concat(after, before) {
+		t.Sets("grant", cli.Escaped(string(p.Key)), accessIn(before, p.Key), accessIn(after, p.Key))
 	}
 }

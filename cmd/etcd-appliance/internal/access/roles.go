@@ -24,6 +24,10 @@ func Allow(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd, role issuer.
 		return err
 	}
 	former, changes := grants.NameOf(state.Records().UserOf(string(role))), state.Allow(string(role), name)
+	t.Sets("iam_role", string(role), former, name)
+	if len(changes) > 0 {
+		t.Stops()
+	}
 	if t.DryRun {
 		showAllowing(t, role, name, len(changes) > 0, warning)
 		return nil

@@ -47,6 +47,13 @@ func Ask[T any](ctx context.Context, c *Cluster, q relay.Query[T]) (T, error) {
 	return q.Run(ctx)
 }
 
+// AddToQueries adds a flag to the command line with which an instance runs a query.
+func (c *Cluster) AddToQueries(flag string) {
+	if c.Relay != nil {
+		c.Relay.Args = append(c.Relay.Args, flag)
+	}
+}
+
 // reachesAny takes a refusal as proof of a route too.
 func reachesAny(ctx context.Context, addresses []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

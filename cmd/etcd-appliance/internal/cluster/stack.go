@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/aws/smithy-go"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
@@ -30,11 +33,23 @@ import (
 // GroupPrefix and the name of a cluster are the name of its group in the templates.
 const GroupPrefix = "etcd-cluster-"
 
+// RotatedKeyDescription marks a CA key that rekey has created for a cluster, so that a purge may delete it.
+func RotatedKeyDescription(cluster string) string {
+	return "Certificate authority of the etcd cluster " + cluster + ", created by rekey"
+}
+
+// IsDenied reports whether AWS has refused a request for lack of a permission.
+func IsDenied(err error) bool {
+	api, ok := errors.AsType[smithy.APIError](err)
+	return ok && slices.Contains([]string{"AccessDenied", "AccessDeniedException", "UnauthorizedOperation", "ExpiredToken"}, api.ErrorCode())
+}
+
 // Stack is the cluster that --stack names.
 type Stack struct {
 	Name, Region string
 	Group        string            // empty if it no longer exists
 	Variables    map[string]string // of its daemons
+	KeyAlias     string            // by which new instances find the CA key; empty if they name it otherwise
 	IsDeleted    bool              // CloudFormation still lists it
 	HasNoArchive bool              // it is deleted, and was purged or has never archived
 
@@ -58,7 +73,7 @@ func findStack(ctx context.Context, name string, here *config.Config) (*Stack, e
 	}
 	if group != nil {
 		s.Group = *group.AutoScalingGroupName
-		s.Variables, err = variablesOf(ctx, settings, group)
+		err = s.readVariables(ctx, settings, group)
 	} else if cluster, err := config.ParseClusterName(strings.TrimPrefix(name, GroupPrefix)); err == nil {
 		s.Variables["ETCD_APPLIANCE_LOG_GROUP"] = cloudwatch.GroupOf(cluster)
 	}
@@ -118,24 +133,28 @@ func isHere(g *types.AutoScalingGroup, c *config.Config) bool {
 	return *g.AutoScalingGroupName == cmp.Or(c.Group, GroupPrefix+c.ClusterName)
 }
 
-// variablesOf returns the settings of a group's daemons: those of its user data, unless a tag has the same name.
-func variablesOf(ctx context.Context, settings aws.Config, g *types.AutoScalingGroup) (map[string]string, error) {
+// readVariables reads the settings of a group's daemons: those of its user data, unless a tag has the same name.
+func (s *Stack) readVariables(ctx context.Context, settings aws.Config, g *types.AutoScalingGroup) error {
 	text, err := userDataOf(ctx, settings, g)
 	if err != nil {
-		return nil, fmt.Errorf("read the launch template of %s: %w", *g.AutoScalingGroupName, err)
+		return fmt.Errorf("read the launch template of %s: %w", *g.AutoScalingGroupName, err)
 	}
 	v := config.VariablesIn(text)
 	for _, tag := range g.Tags {
 		v[aws.ToString(tag.Key)] = aws.ToString(tag.Value)
 	}
 	if cmp.Or(v["ETCD_APPLIANCE_HOSTED_ZONE"], v["HOSTED_ZONE"], v["ETCD_APPLIANCE_BUCKET"]) == "" {
-		return nil, cli.WithHint(fmt.Errorf("the user data of the group %s has no etcd-appliance settings", *g.AutoScalingGroupName),
+		return cli.WithHint(fmt.Errorf("the user data of the group %s has no etcd-appliance settings", *g.AutoScalingGroupName),
 			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: "+docs.Pages+"group.md#commands")
+	}
+	if key := v["ETCD_APPLIANCE_AUTHORITY_KEY"]; strings.HasPrefix(key, "alias/") {
+		s.KeyAlias = key
 	}
 	v["ETCD_APPLIANCE_AUTHORITY_KEY"] = cmp.Or(v[effects.KeyTag], v["ETCD_APPLIANCE_AUTHORITY_KEY"]) // secure and rekey set the tag
 	v["ETCD_APPLIANCE_GROUP"] = *g.AutoScalingGroupName
 	v["ETCD_APPLIANCE_CLUSTER_NAME"] = cmp.Or(v["ETCD_APPLIANCE_CLUSTER_NAME"], *g.AutoScalingGroupName)
-	return v, nil
+	s.Variables = v
+	return nil
 }
 
 func userDataOf(ctx context.Context, settings aws.Config, g *types.AutoScalingGroup) (string, error) {

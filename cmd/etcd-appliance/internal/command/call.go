@@ -43,9 +43,13 @@ type Call struct {
 	// Query is what an [Observer] is to print on an instance, instead of doing its work.
 	Query string
 
-	spec   Spec
-	record *record // nil until its start is recorded
+	spec      Spec
+	record    *record   // nil until its start is recorded
+	resultOut io.Writer // nil unless the plan or the result is printed as JSON
 }
+
+// WantsResult reports whether the command prints its plan or its result as JSON.
+func (c *Call) WantsResult() bool { return c.resultOut != nil }
 
 // Version returns the version of this program.
 func (c *Call) Version() string { return c.Command.Root().Version }
@@ -95,11 +99,11 @@ func (c *Call) start(run Run) error {
 		ctx, stop = ui.Pace(ctx, c.Terminal, limit)
 		defer stop()
 	}
-	planOut := c.openTerminal()
+	c.openTerminal()
 	err = c.Conclude(c.dispatch(ctx, run))
 	c.recordEnd(ctx, err)
-	if planOut != nil && err == nil {
-		return c.printPlan(ctx, planOut)
+	if c.resultOut != nil {
+		c.Plan.Target = c.Identify(context.WithoutCancel(ctx))
 	}
 	return err
 }
@@ -121,19 +125,20 @@ func (c *Call) parseOwnWords() (isHelp bool, err error) {
 	return false, nil
 }
 
-// openTerminal applies the flags and the kind of output. If the plan is to be printed as JSON, it
-// returns the output for that.
-func (c *Call) openTerminal() (planOut io.Writer) {
+// openTerminal applies the flags and the kind of output.
+func (c *Call) openTerminal() {
 	if os.Getenv(plan.Variable) != "" {
 		c.SendRecords(c.Out)
 	}
 	c.JSON = c.Flag("json") == "true"
 	if c.JSON && (c.spec.Changes != Nothing || !c.spec.Lists) {
-		planOut, c.JSON = c.Out, false
-		c.Collect()
-		_ = c.Command.Flags().Set("dry-run", "true") // the flag exists
-		if c.Flag("yes") == "true" {
-			c.Note("warning: --json is a dry run, also with --yes: nothing is changed. To apply the plan, leave out --json.")
+		c.JSON = false
+		c.resultOut = c.Command.OutOrStdout()
+		if c.Flag("yes") == "true" && c.Flag("dry-run") != "true" {
+			c.Out = c.Err // the progress is for whoever reads the job's log
+		} else {
+			c.Collect()
+			_ = c.Command.Flags().Set("dry-run", "true") // the flag exists
 		}
 	}
 	c.DryRun = c.Flag("dry-run") == "true"
@@ -148,7 +153,6 @@ func (c *Call) openTerminal() (planOut io.Writer) {
 	default:
 		c.Out = cli.PrintableWriter{To: completing{c, c.Out}}
 	}
-	return planOut
 }
 
 func (c *Call) isSent() bool {

@@ -17,12 +17,17 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // Declared is the annotation of a command from [New].
 const Declared = "declared"
 
-const needsName = "needs-name" // another one
+// OwnWords is the annotation with the words that a command does not take for the name of a cluster.
+const OwnWords = "own-words"
+
+// More annotations.
+const needsName, takesName = "needs-name", "takes-name"
 
 // Directory looks up the stacks of the account.
 type Directory interface {
@@ -38,7 +43,7 @@ type Builder struct{ Directory Directory }
 // New gives a command the flags and the behaviour that follow from its declaration.
 func (b Builder) New(cmd *cobra.Command, spec Spec, run Run) *cobra.Command {
 	spec.directory = b.Directory
-	cmd.Annotations = map[string]string{Declared: "yes"}
+	cmd.Annotations = map[string]string{Declared: "yes", OwnWords: cmd.Annotations[OwnWords]}
 	if spec.NeedsName {
 		cmd.Annotations[needsName] = "yes"
 	}
@@ -47,7 +52,11 @@ func (b Builder) New(cmd *cobra.Command, spec Spec, run Run) *cobra.Command {
 	cmd.DisableFlagParsing = spec.PassesOn
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c := &Call{Command: cmd, Args: args, Needs: spec.Prefers, spec: spec}
-		return c.explain(c.start(run))
+		err := c.start(run)
+		if c.spec.Checks {
+			err = cli.UnlessFound(err)
+		}
+		return c.finish(c.explain(err))
 	}
 	return cmd
 }
@@ -79,7 +88,7 @@ func (spec *Spec) addFlags(cmd *cobra.Command) {
 	case spec.Lists:
 		flags.Bool("json", false, "print JSON")
 	case spec.Changes != Nothing:
-		flags.Bool("json", false, "like --dry-run, but print the plan as JSON")
+		flags.Bool("json", false, "print the result as JSON; without --yes, print the plan and change nothing")
 	}
 	flags.VisitAll(func(f *pflag.Flag) { cli.Common.Set(flags, f.Name) })
 }
@@ -99,10 +108,13 @@ var (
 func (spec *Spec) addArgs(cmd *cobra.Command) {
 	own := cmd.Args
 	if own == nil && spec.Needs != Account {
-		spec.IsArgument = func(string) bool { return false }
-		cmd.Use += " [CLUSTER]"
+		spec.HasName = func([]string) bool { return true }
+		cmd.Use = strings.Replace(cmd.Use, cmd.Name(), cmd.Name()+" [CLUSTER]", 1)
 	}
-	if spec.IsArgument != nil && cmd.ValidArgsFunction == nil {
+	if spec.HasName != nil {
+		cmd.Annotations[takesName] = "yes"
+	}
+	if spec.HasName != nil && cmd.ValidArgsFunction == nil {
 		cmd.ValidArgsFunction = spec.completeClusters
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -125,14 +137,17 @@ func (spec *Spec) addArgs(cmd *cobra.Command) {
 
 // cutName separates the name of a cluster from the other arguments.
 func (spec *Spec) cutName(args []string) (name string, rest []string) {
-	if len(args) == 0 || spec.IsArgument == nil || spec.IsArgument(args[0]) {
+	if len(args) == 0 || spec.HasName == nil || !spec.HasName(args) {
 		return "", args
 	}
 	return args[0], args[1:]
 }
 
-// IsURL is [Spec.IsArgument] for the optional URL of an archive, also a malformed one.
-func IsURL(word string) bool { return !stackName.MatchString(word) }
+// NameUnlessURL is [Spec.HasName] for the optional URL of an archive, also a malformed one.
+func NameUnlessURL(args []string) bool { return stackName.MatchString(args[0]) }
+
+// NameUnlessInstance is [Spec.HasName] for the ID of an instance.
+func NameUnlessInstance(args []string) bool { return !states.IsInstanceID(args[0]) }
 
 // checkTimes notices a date and a time without quotes, which a shell passes as two words.
 func checkTimes(flags *pflag.FlagSet, args []string) (err error) {
@@ -169,16 +184,16 @@ func ownWords(flags *pflag.FlagSet, words []string) (own, others []string) {
 	return own, others
 }
 
-// NameBefore is [Spec.IsArgument] for a command whose own arguments can look like the name of a
+// NameBefore is [Spec.HasName] for a command whose own arguments can look like the name of a
 // cluster. The first word is that name only if there is one argument too many.
-func NameBefore(cmd *cobra.Command, isOneTooMany func(args []string) bool) func(string) bool {
-	return func(word string) bool {
+func NameBefore(cmd *cobra.Command, isOneTooMany func(args []string) bool) func([]string) bool {
+	return func(args []string) bool {
 		stack := cmd.Flag("stack")
-		return !isOneTooMany(cmd.Flags().Args()) || !stackName.MatchString(word) || stack.Changed && stack.Value.String() != word
+		return isOneTooMany(args) && stackName.MatchString(args[0]) && (!stack.Changed || stack.Value.String() == args[0])
 	}
 }
 
 // NameBeforeOne is [NameBefore] for a command with one argument.
-func NameBeforeOne(cmd *cobra.Command) func(string) bool {
+func NameBeforeOne(cmd *cobra.Command) func([]string) bool {
 	return NameBefore(cmd, func(args []string) bool { return len(args) == 2 })
 }

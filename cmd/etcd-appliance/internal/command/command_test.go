@@ -75,7 +75,7 @@ func TestRecord_NamesNoKey(t *testing.T) {
 func TestComplete_NamesAccountAndCluster(t *testing.T) {
 	c := call(t, Spec{}, "--region eu-west-1")
 	for text, want := range map[string]string{
-		"run `etcd-appliance kept diff X`; etcd-appliance is a program": "run `etcd-appliance --region eu-west-1 kept diff --stack prod X`; etcd-appliance is a program",
+		"run `etcd-appliance kept diff X`; etcd-appliance is a program": "run `etcd-appliance --region eu-west-1 kept diff prod X`; etcd-appliance is a program",
 		"etcd-appliance revert, or etcd-appliance revert --stack a":     "etcd-appliance --region eu-west-1 revert --stack prod, or etcd-appliance --region eu-west-1 revert --stack a",
 		"etcd-appliance revert --endpoints=a:1":                         "etcd-appliance --region eu-west-1 revert --endpoints=a:1",
 		"etcd-appliance create other":                                   "etcd-appliance --region eu-west-1 create other",

@@ -1,13 +1,18 @@
 package command
 
 import (
+	"cmp"
 	"io"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // mention matches a command line in a text, up to where it must end. One after sudo is for an instance.
@@ -44,7 +49,7 @@ func commandAt(cmd *cobra.Command, text string) (_ *cobra.Command, rest string) 
 	return cmd, text
 }
 
-// stackFor returns the flag --stack, unless the rest of a command line names a cluster.
+// stackFor returns the name of the cluster for a command line, unless the rest of that has one.
 func (c *Call) stackFor(cmd *cobra.Command, rest string) string {
 	if c.Name == "" || cmd.Flags().Lookup("stack") == nil || cmd.Annotations[needsName] != "" {
 		return ""
@@ -54,11 +59,23 @@ func (c *Call) stackFor(cmd *cobra.Command, rest string) string {
 		name, _, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
 		f := cmd.Flags().Lookup(name)
 		isNaming := strings.HasPrefix(word, "--") && f != nil && (name == "stack" || cli.NamesCluster.IsOn(f))
-		if isNaming || i == 0 && (word == c.Name || word == "NAME" && strings.HasSuffix(cmd.Use, "[CLUSTER]")) {
+		if isNaming || i == 0 && (strings.TrimRight(word, ",.:)") == c.Name || word == "NAME" && strings.HasSuffix(cmd.Use, "[CLUSTER]")) {
 			return ""
 		}
 	}
+	if isUnambiguous(cmd, c.Name) {
+		return " " + c.Name
+	}
 	return " --stack " + cli.Quote(c.Name)
+}
+
+// isUnambiguous reports whether a command takes a first argument for the name of a cluster. restore
+// would take it for a file if there is one, or if the environment names another cluster.
+func isUnambiguous(cmd *cobra.Command, name string) bool {
+	isOwn := slices.ContainsFunc(strings.Fields(cmd.Annotations[OwnWords]), func(word string) bool { return strings.HasPrefix(word, name) })
+	_, noFile := os.Stat(name)
+	isPlain := stackName.MatchString(name) && cli.Quote(name) == name && !states.IsInstanceID(name)
+	return cmd.Annotations[takesName] != "" && isPlain && !isOwn && noFile != nil && cmp.Or(os.Getenv(config.StackVariable), name) == name
 }
 
 // completing is [Call.Complete] for an output.

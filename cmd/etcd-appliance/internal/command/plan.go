@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"io"
 	"strings"
 	"time"
 
@@ -15,19 +14,27 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
-// printPlan prints what a dry run has shown, as JSON.
-func (c *Call) printPlan(ctx context.Context, out io.Writer) error {
+// finish passes the error of a command to its sender, and prints its plan or result as JSON.
+func (c *Call) finish(err error) error {
+	if err != nil && c.Terminal != nil {
+		c.Fails(err)
+	}
+	if c.resultOut == nil {
+		return err
+	}
 	p := c.Plan
-	p.Command, p.Target, p.DryRun = strings.Join(c.path(), " "), c.Identify(ctx), true
+	p.Command = strings.Join(c.path(), " ")
+	p.DryRun = c.DryRun
 	p.Changes = p.Changes && c.spec.Changes != Nothing // the dry run of a read can stop too
+	p.Diff = append([]plan.Change{}, p.Diff...)
 	p.Lines = append([]plan.Line{}, p.Lines...)
 	if c.spec.Prints == Text {
 		for i := range p.Lines {
 			p.Lines[i].Text = c.Complete(p.Lines[i].Text)
 		}
 	}
-	c.Out = out
-	return c.PrintJSON(p)
+	c.Out = c.resultOut
+	return cmp.Or(err, c.PrintJSON(p))
 }
 
 // identifier returns a function that names the cluster of this call, and queries AWS once.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -37,6 +38,7 @@ func wipe(t *testing.T, changes Change, line, input string) (code int, stdout, s
 		c.Show("Terminates", "a")
 		c.Show("", "b")
 		c.Say("Note  that this is a remark")
+		c.Sets("parameter", "Size", "3", "5")
 		c.ShowData(plan.Data{Revision: 7})
 		for range 2 {
 			if c.Confirm(ctx, "Wipe?") {
@@ -52,12 +54,32 @@ func wipe(t *testing.T, changes Change, line, input string) (code int, stdout, s
 	return code, out.String(), errOut.String(), wiped
 }
 
-func TestJSON_IsADryRunDespiteYes(t *testing.T) {
-	code, out, errOut, wiped := wipe(t, AfterPrompt, "--yes --json", "")
-	const want = `{"command":"wipe","cluster":"prod","account":"111122223333","region":"eu-west-1","dry_run":true,"changes":true,"revision":7,"plan":[` +
+func TestJSON_WithoutYesPrintsThePlan(t *testing.T) {
+	code, out, errOut, wiped := wipe(t, AfterPrompt, "--json", "y\ny\n")
+	const want = `{"command":"wipe","cluster":"prod","account":"111122223333","region":"eu-west-1","dry_run":true,"changes":true,` +
+		`"diff":[{"action":"modify","kind":"parameter","name":"Size","from":"3","to":"5"}],"replaces_instances":false,"revision":7,"plan":[` +
 		`{"label":"Terminates","text":"a"},{"label":"Terminates","text":"b","continues":true},{"text":"Notethatthisisaremark"}]}`
-	if got := strings.Join(strings.Fields(out), ""); code != cli.ExitOK || got != want || wiped > 0 || !strings.Contains(errOut, "dry run") {
+	if got := strings.Join(strings.Fields(out), ""); code != cli.ExitOK || got != want || wiped > 0 {
 		t.Errorf("got the exit code %d, %d changes, %q and\n%s, want\n%s", code, wiped, errOut, got, want)
+	}
+}
+
+func TestJSON_WithYesActsAndPrintsOneResult(t *testing.T) {
+	code, out, errOut, wiped := wipe(t, AfterPrompt, "--yes --json", "")
+	var result plan.Plan
+	if err := json.Unmarshal([]byte(out), &result); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if code != cli.ExitOK || wiped != 2 || result.DryRun || !result.Changes || len(result.Diff) != 1 || !strings.Contains(errOut, "Terminates a") {
+		t.Errorf("got the exit code %d, %d changes, the progress %q and\n%s", code, wiped, errOut, out)
+	}
+}
+
+func TestJSON_AlsoPrintsAUsageError(t *testing.T) {
+	code, out, _, _ := wipe(t, AfterPrompt, "--yess --json", "")
+	var result cli.FailedResult
+	if err := json.Unmarshal([]byte(out), &result); err != nil || result.Error.Code != "usage" || result.Error.ExitCode != code {
+		t.Errorf("got the exit code %d and %s: %v", code, out, err)
 	}
 }
 
@@ -81,7 +103,8 @@ func TestPrompt_FlagsAndAnswersMeanWhatTheySay(t *testing.T) {
 		{"--yes=false", "n\n", cli.ExitFailure, 0, prompt},
 		{"--yes --dry-run=false --json=false", "", cli.ExitOK, 2, "Terminates a\n           b\n"},
 		{"--yes --dry-run", "", cli.ExitOK, 0, plan.DryRunText},
-		{"--yes --json --dry-run=false", "", cli.ExitUsage, 0, "always a dry run"},
+		{"--json --dry-run=false", "", cli.ExitUsage, 0, "add --yes"},
+		{"--yes --json --dry-run", "", cli.ExitOK, 0, `"dry_run": true`},
 	} {
 		if code, out, errOut, wiped := wipe(t, AfterPrompt, c.line, c.input); code != c.code || wiped != c.wiped || !strings.Contains(out+errOut, c.says) {
 			t.Errorf("%+v: got the exit code %d, %d changes and:\n%s%s", c, code, wiped, out, errOut)

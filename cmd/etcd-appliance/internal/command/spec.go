@@ -15,7 +15,9 @@ type Spec struct {
 	Changes     Change
 	Prints      Output
 
-	Lists   bool // it has --json, which it handles itself unless it changes something
+	Lists bool // it has --json, which it handles itself unless it changes something
+	// Checks says that its exit code is a verdict, so any other failure has its own.
+	Checks  bool
 	Endless bool // it runs until it is stopped, so its silence is no wait
 	// Resumes is for a long change. On an instance it outlives its caller, and the same words attach
 	// to it again. Its dry run, like any other command, runs afresh and ends with its caller.
@@ -24,9 +26,9 @@ type Spec struct {
 	// Only such a command is sent to a release that cannot encrypt.
 	HasNoData bool
 
-	// IsArgument tells its own first argument from the name of a cluster. A command without
-	// [cobra.Command.Args] has none, and one with Args alone takes only --stack.
-	IsArgument    func(word string) bool
+	// HasName reports whether the first of its arguments is the name of a cluster. A command without
+	// [cobra.Command.Args] has no others, and one with Args alone takes only --stack.
+	HasName       func(args []string) bool
 	HasPublicArgs bool // they are no keys, so its event names them
 	PassesOn      bool // the words that it does not know are for another program
 	NeedsName     bool // no variable names its cluster, and no hint omits it

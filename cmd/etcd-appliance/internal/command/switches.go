@@ -15,8 +15,8 @@ func (spec *Spec) checkSwitches(flags *pflag.FlagSet, args []string) error {
 		return flags.Changed(name) && flags.Lookup(name).Value.String() == value
 	}
 	_, args = spec.cutName(args)
-	if isListing := spec.Lists && len(args) == 0; is("json", "true") && is("dry-run", "false") && !isListing {
-		return cli.UsageError(cli.WithHint(errors.New("--json is always a dry run, which contradicts --dry-run=false"), "leave out one of them"))
+	if isListing := spec.Lists && len(args) == 0; is("json", "true") && is("dry-run", "false") && !is("yes", "true") && !isListing {
+		return cli.UsageError(cli.WithHint(errors.New("--json without --yes is a dry run, which contradicts --dry-run=false"), "add --yes"))
 	}
 	flags.Visit(func(f *pflag.Flag) {
 		if f.Value.Type() == "bool" && f.DefValue == "false" && is(f.Name, "false") {

@@ -85,6 +85,7 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 	databases := connect.Databases(c, dir)
 	temp := func() (archive.File, error) { return archive.TempFile(c.DataDir) }
 	from, others := otherArchives(c, databases)
+	_, point := c.RestoreSource()
 	return archiver.Ports{
 		Config: archive.Config{
 			Store: connect.LateArchive(c.Archive, c.ArchiveKey), Interval: c.ArchiveInterval, Temp: temp, Clock: archive.SystemClock{}, Log: log,
@@ -112,7 +113,7 @@ func archiverPorts(c *config.Config, dir *datadir.Dir, log zerolog.Logger, besid
 		Verify: func(ctx context.Context, endpoint string) error {
 			return verifyApart(ctx, "/proc/self/exe", VerifyArguments(c, endpoint))
 		},
-		CompactAfter: c.CompactAfter, Archived: c.Archive != "", From: from, Others: others,
+		CompactAfter: c.CompactAfter, Archived: c.Archive != "", From: from, FromPoint: point, Others: others,
 	}
 }
 
@@ -122,7 +123,10 @@ func otherArchives(c *config.Config, databases etcdutl.Databases) (from archive.
 		others = append(others, archiver.Source{Store: connect.LateArchive(former, ""), Data: databases})
 	}
 	if c.RestoresFirst() { // if that is the own archive, the data is found there first, and keeps its roles
-		from, databases.Foreign = connect.LateArchive(c.RestoreFrom, ""), true
+		url, point := c.RestoreSource()
+		from = connect.LateArchive(url, "")
+		databases.Foreign = true
+		databases.IsCopy = point.Cluster != 0
 		others = append(others, archiver.Source{Store: from, Data: databases})
 	}
 	return from, others

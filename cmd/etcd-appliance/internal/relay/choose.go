@@ -31,9 +31,10 @@ type candidate struct {
 	key         string // for the command line; empty if it cannot encrypt
 	err         error
 
-	Ready  bool // from /status
-	Member struct{ Applied uint64 }
-	Copies []dataCopy // from /copies
+	Ready       bool // from /status
+	Terminating bool
+	Member      struct{ Applied uint64 }
+	Copies      []dataCopy // from /copies
 }
 
 type dataCopy struct {
@@ -102,7 +103,7 @@ func (n Needs) rank(c *candidate) []uint64 {
 	if c.Ready { // it differs only by the moment of the probe
 		applied = 0
 	}
-	return slices.Concat([]uint64{number[c.isResumable]}, best, []uint64{number[c.Ready], applied})
+	return slices.Concat([]uint64{number[c.isResumable]}, best, []uint64{number[!c.Terminating], number[c.Ready], applied})
 }
 
 func (n Needs) wants(d *dataCopy) bool {

@@ -197,7 +197,14 @@ func (j *job) unknown(err error) error {
 	if j.Resumes {
 		return cli.WithHint(err, "the command may still be running; run the same command again within 15 minutes of its end to resume or to see its result")
 	}
-	return cli.WithHint(err, "the command ends on the instance within a minute; a change may have been made, so check before you repeat it")
+	return cli.WithHint(err, "the command ends on the instance within a minute; "+j.beforeRepeating())
+}
+
+func (j *job) beforeRepeating() string {
+	if j.OnlyReads {
+		return "it changes nothing, so run it again"
+	}
+	return "a change may have been made, so check before you repeat it"
 }
 
 // lost returns the error for a command without an exit code.
@@ -207,5 +214,5 @@ func (j *job) lost(ctx context.Context) error {
 			"check etcd-appliance events, and run the same command again")
 	}
 	return j.leave(ctx, cli.WithHint(fmt.Errorf("the result is unknown: the command was killed, or %s has rebooted or has not heard from this machine for a minute", j.instance),
-		"a change may have been made, so check before you repeat it"))
+		j.beforeRepeating()))
 }

@@ -59,6 +59,8 @@ type Command struct {
 	Input []byte // its standard input; nil if it reads only the answers to its prompts
 	// Resumes is for a long change. It outlives its caller, and the same words attach to it again.
 	Resumes bool
+	// OnlyReads says that it changes nothing, so it can be repeated whatever has become of it.
+	OnlyReads bool
 	// HasPlan makes it write its plan as records. Out must then read those.
 	HasPlan bool
 	// HasNoData says that no key, value or password is in its arguments, input or output. Only then

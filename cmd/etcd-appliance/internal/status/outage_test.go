@@ -192,7 +192,7 @@ func TestOutage_ShowsTheReportThatSaysWhatToDo(t *testing.T) {
 
 func TestPage_BeginsItsAdviceWithTheRemedyForALaptop(t *testing.T) {
 	v := surveyOf(survivor().reporting(states.QuorumLost, "quorum lost: i-c has the newest data", giveUp))
-	if got, want := v.advice(), "Run `etcd-appliance recover --give-up --stack releaseetcd`.\n\n"; !strings.HasPrefix(got, want) {
+	if got, want := v.advice(), "Run `etcd-appliance recover releaseetcd --give-up`.\n\n"; !strings.HasPrefix(got, want) {
 		t.Errorf("%q, want %q first", got, want)
 	}
 	v.Verdict.Remedy = new(remedy(states.Replace, "x; reboot"))

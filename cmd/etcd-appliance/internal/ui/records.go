@@ -34,6 +34,7 @@ func (p prompt) readRelayed(question string) bool {
 // Receive returns the standard output for a command on an instance. Its records become this
 // terminal's plan, and its other lines go to out. The caller calls end after the last write.
 func (t *Terminal) Receive(out io.Writer) (_ io.Writer, end func()) {
+	t.run.hasCome = t.run.hasCome || !t.DryRun // unless the instance says otherwise
 	w := &lineWriter{take: func(line string) (err error) {
 		switch r, isRecord := plan.Decode([]byte(line)); {
 		case isRecord:
@@ -55,6 +56,21 @@ func (t *Terminal) replay(r plan.Record) {
 	}
 	if r.Changes {
 		t.Stops()
+	}
+	if r.Change != nil {
+		t.addChange(*r.Change)
+	}
+	if r.ReplacesInstances {
+		t.ReplacesInstances()
+	}
+	for name, value := range r.Outputs {
+		t.Output(name, value)
+	}
+	if r.Error != nil {
+		t.Plan.Error = r.Error
+	}
+	if r.Unchanged {
+		t.Unchanged()
 	}
 }
 

@@ -39,7 +39,8 @@ type Terminal struct {
 // answered records the prompts of one command. [Terminal.Conclude] resets it.
 type answered struct {
 	answers                 *bufio.Scanner // all prompts share it, because it reads ahead
-	hasStopped              bool           // a dry run has come to one
+	hasCome                 bool           // to a change
+	isUnchanged             bool           // see [Terminal.Unchanged]
 	isConfirmed, isDeclined bool           // at any prompt
 }
 
@@ -92,7 +93,7 @@ func (t *Terminal) ConfirmDeletion(ctx context.Context, name string) bool {
 // Stops reports whether this is a dry run, which has now come to a change. The command must then
 // return. Only a change without a prompt calls it.
 func (t *Terminal) Stops() bool {
-	t.run.hasStopped = t.DryRun
+	t.run.hasCome = true
 	return t.DryRun
 }
 
@@ -111,9 +112,13 @@ func (t *Terminal) Conclude(err error) error {
 		t.collector.flush()
 	}
 	run := t.run
-	t.run, t.Plan.Changes = answered{}, run.hasStopped
+	t.run = answered{}
+	t.Plan.Changes = run.hasCome && !run.isUnchanged
+	if !t.DryRun && !t.Plan.Changes {
+		t.send(plan.Record{Unchanged: true})
+	}
 	switch {
-	case run.hasStopped:
+	case run.hasCome && t.DryRun:
 		if !t.send(plan.Record{Changes: true}) && t.collector == nil {
 			t.Say(plan.DryRunText)
 		}

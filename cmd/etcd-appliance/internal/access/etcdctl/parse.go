@@ -35,6 +35,22 @@ func Parse(words []string, getenv func(string) string) (*Line, error) {
 	return l, nil
 }
 
+// FirstWords returns the words with which a verb begins.
+func FirstWords() []string {
+	words := []string{"help"}
+	for _, v := range verbs {
+		if !strings.Contains(v.name, " ") {
+			words = append(words, v.name)
+		}
+	}
+	return words
+}
+
+// IsVerb reports whether a word begins a verb, or abbreviates one.
+func IsVerb(word string) bool {
+	return slices.ContainsFunc(FirstWords(), func(first string) bool { return strings.HasPrefix(first, word) })
+}
+
 func verbOf(cmd *cobra.Command) string {
 	return strings.Join(strings.Fields(cmd.CommandPath())[1:], " ")
 }

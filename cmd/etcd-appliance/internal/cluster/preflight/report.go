@@ -29,7 +29,7 @@ func Report(w io.Writer, checks []Check, asJSON bool) error {
 		}
 	}
 	if failed > 0 {
-		return errors.New(cli.Plural(failed, "check failed", "checks failed"))
+		return cli.Problem(errors.New(cli.Plural(failed, "check failed", "checks failed")))
 	}
 	return nil
 }

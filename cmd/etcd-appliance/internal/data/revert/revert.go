@@ -37,7 +37,8 @@ func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Keyspace, store arch
 		clusters, _ := archive.Clusters(ctx, store) // only the hint depends on it
 		out.hasOtherBackups = len(clusters) > 1
 	}
-	if err := out.finish(result, err); err != nil || !t.DryRun {
+	err = out.finish(result, err)
+	if err != nil && t.DryRun {
 		return err
 	}
 	t.ShowData(plan.Data{
@@ -47,8 +48,8 @@ func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Keyspace, store arch
 			ChangedAgain: result.Failed, Later: result.Later,
 		},
 	})
-	if result.Restored+result.Deleted > 0 {
+	if result.Restored+result.Deleted > 0 && (t.DryRun || r.Apply) {
 		t.Stops()
 	}
-	return nil
+	return err
 }

@@ -9,11 +9,14 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/files"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -37,16 +40,24 @@ func SaveMember(ctx context.Context, c *command.Call) error {
 		return err
 	}
 	defer out.Close()
-	err = readMember(ctx, c, func(snapshot *io.SectionReader) error {
+	revision, err := readMember(ctx, c, func(snapshot *io.SectionReader) error {
 		return out.Write(ctx, func(to io.Writer) error {
 			_, err := io.Copy(to, snapshot)
 			return err
 		})
 	})
-	if err == nil {
-		c.Say(fmt.Sprint("wrote it to ", out))
+	if err != nil {
+		return err
 	}
-	return err
+	return reportWritten(c, out, revision)
+}
+
+func reportWritten(c *command.Call, out *files.Output, revision int64) error {
+	if c.JSON {
+		return PrintSaved(c, c.Args[0], revision, time.Time{})
+	}
+	c.Say(fmt.Sprint("wrote it to ", out))
+	return nil
 }
 
 func uploadMember(ctx context.Context, c *command.Call) error {
@@ -58,9 +69,10 @@ func uploadMember(ctx context.Context, c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	return readMember(ctx, c, func(snapshot *io.SectionReader) error {
+	_, err = readMember(ctx, c, func(snapshot *io.SectionReader) error {
 		return upload(ctx, store, archive.UploadName(id), "the snapshot", snapshot)
 	})
+	return err
 }
 
 // FetchMember has an instance upload its member's data, and downloads that. The relay is too slow for it.
@@ -76,7 +88,8 @@ func FetchMember(ctx context.Context, c *command.Call) error {
 	defer out.Close()
 	id := make([]byte, 32) // random, so that no earlier upload is taken for this one
 	_, _ = rand.Read(id)   // it never fails
-	if err := c.Send(ctx, c.Out, c.Line("--"+UploadFlag+"="+hex.EncodeToString(id))); err != nil {
+	line := slices.DeleteFunc(c.Line("--"+UploadFlag+"="+hex.EncodeToString(id)), func(word string) bool { return word == "--json" })
+	if err := c.Send(ctx, c.Out, line); err != nil {
 		return err
 	}
 	ui.WaitsFor(ctx, "the download of the snapshot")
@@ -88,34 +101,33 @@ func FetchMember(ctx context.Context, c *command.Call) error {
 	if err := out.Write(ctx, func(to io.Writer) error { return archive.CopySnapshot(to, object) }); err != nil {
 		return err
 	}
-	c.Say(fmt.Sprint("wrote it to ", out))
-	return nil
+	return reportWritten(c, out, 0)
 }
 
-// readMember calls use with a snapshot of this instance's member.
-func readMember(ctx context.Context, c *command.Call, use func(*io.SectionReader) error) error {
+// readMember calls use with a snapshot of this instance's member, and returns its revision.
+func readMember(ctx context.Context, c *command.Call, use func(*io.SectionReader) error) (int64, error) {
 	settings, err := c.Config()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	ui.WaitsFor(ctx, "a copy of the member's data")
 	dir, remove, err := datadir.Scratch(settings.DataDir)
 	if err != nil {
-		return explainMember(settings.DataDir, err)
+		return 0, explainMember(settings.DataDir, err)
 	}
 	defer remove()
 	saved, err := connect.Databases(&settings, datadir.Peek(settings.DataDir)).Save(dir)
 	if err != nil {
-		return explainMember(settings.DataDir, err)
+		return 0, explainMember(settings.DataDir, err)
 	}
 	file, err := os.Open(saved.Path)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer file.Close()
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	who := "this machine"
 	if daemon, err := c.Daemon(ctx); err == nil && daemon.Instance != "" {
@@ -125,7 +137,7 @@ func readMember(ctx context.Context, c *command.Call, use func(*io.SectionReader
 	for _, missing := range saved.Missing {
 		c.Note("warning: %s", missing)
 	}
-	return use(io.NewSectionReader(file, 0, size))
+	return saved.Revision, use(io.NewSectionReader(file, 0, size))
 }
 
 func explainMember(dir string, err error) error {

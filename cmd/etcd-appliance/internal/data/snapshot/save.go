@@ -16,15 +16,34 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
 
-// Create opens the output of a snapshot. If that is a stream, all messages go to standard error.
+// Create opens the output of a snapshot. If that is a stream, or with --json, all messages go to standard error.
 func Create(ctx context.Context, c *command.Call, name string) (*files.Output, error) {
 	ui.WaitsFor(ctx, "a reader of "+name)
 	defer ui.WaitsFor(ctx, "the archive")
+	if c.JSON && files.IsStream(name) {
+		return nil, cli.UsageError(cli.WithHint(errors.New("--json needs standard output, so the snapshot cannot be a stream"), "name a file"))
+	}
 	out, err := files.Create(ctx, name, c.Command.OutOrStdout())
-	if err == nil && out.IsStream() {
+	if err == nil && (out.IsStream() || c.JSON) {
 		c.Out = c.Err
 	}
 	return out, err
+}
+
+// Saved is what snapshot save and restore --out print with --json.
+type Saved struct {
+	// The name of the file.
+	File string `json:"file"`
+	// Its revision. Omitted if it comes from the disk of another machine.
+	Revision int64 `json:"revision,omitempty"`
+	// When that revision was archived. Omitted with `--from-disk`.
+	Time time.Time `json:"time,omitzero"`
+}
+
+// PrintSaved prints the result of a command with --json.
+func PrintSaved(c *command.Call, file string, revision int64, at time.Time) error {
+	c.Out = c.Command.OutOrStdout()
+	return c.PrintJSON(Saved{File: file, Revision: revision, Time: at.UTC()})
 }
 
 // Save builds a snapshot file from the archive that from names, or from the cluster's.

@@ -31,8 +31,10 @@ type Host struct {
 
 // Cause is why clients may have to wait.
 type Cause struct {
-	Text string // what was measured
-	Do   string // what an operator can do
+	// What was measured, as text for people.
+	Text string `json:"text"`
+	// What to do, as text for people.
+	Do string `json:"hint"`
 
 	delay float64 // about how long a request waits for it, in milliseconds; the causes are sorted by this
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/members/rollout"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -97,6 +98,8 @@ func (r *Replacement) plan(ctx context.Context) status.Loss {
 const looksPerHeartbeat = 12
 
 func (r *Replacement) show(p *status.Loss, g *Group) {
+	r.Does(plan.Replace, "instance", r.Instance)
+	r.ReplacesInstances()
 	r.Show("Terminates", "%s with its volumes: %s", r.Instance, p.Role)
 	r.Show("Remains", "%s", p.Remains)
 	r.Show("Launches", "a new instance of %s, which gets its data from the cluster", g.Name)

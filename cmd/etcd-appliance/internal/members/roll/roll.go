@@ -60,13 +60,18 @@ type Picture struct {
 	Left    time.Duration // estimate; 0 if unknown
 }
 
-// Changes reports whether a roll would set the tag or terminate an instance. With an error, it may.
-func Changes(ctx context.Context, o *Options) (bool, error) {
+// Changes reports whether a roll would set the tag or terminate an instance, and records what it changes.
+// With an error, it may.
+func Changes(ctx context.Context, o *Options, t *ui.Terminal) (bool, error) {
 	now := o.Look(ctx)
 	if len(now.Errors) > 0 {
 		return true, fmt.Errorf("which version the instances run: %w", now.Errors[0])
 	}
-	return len(now.InService()) == 0 || len(notRunning(now, o.To)) > 0 || o.IsTaggedOtherwise, nil
+	left := notRunning(now, o.To)
+	for i := range left {
+		t.Sets("version", left[i].ID, left[i].Etcd.Version, o.To.String())
+	}
+	return len(now.InService()) == 0 || len(left) > 0 || o.IsTaggedOtherwise, nil
 }
 
 // Run rolls until every instance runs the wanted minor and the cluster is healthy. It stops when ctx ends, or at the first anomaly, which

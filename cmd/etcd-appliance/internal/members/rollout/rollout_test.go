@@ -73,7 +73,7 @@ func TestTakeBack_PlansWhatItWouldDo(t *testing.T) {
 			tagged, terminal := false, &ui.Terminal{Out: io.Discard, DryRun: isDry}
 			r := Rollout{Timeout: time.Minute, Tag: func(context.Context, map[string]string) error { tagged = true; return nil }}
 			err := terminal.Conclude(r.TakeBack(t.Context(), terminal, undoOf(&c.now, c.isPending)))
-			if !errors.Is(err, c.want) || terminal.Plan.Changes != (c.changes && isDry) || tagged != (c.changes && !isDry) {
+			if !errors.Is(err, c.want) || terminal.Plan.Changes != c.changes || tagged != (c.changes && !isDry) {
 				t.Errorf("%s, dry run %t: got %v, changes %t and tags set %t", what, isDry, err, terminal.Plan.Changes, tagged)
 			}
 		}

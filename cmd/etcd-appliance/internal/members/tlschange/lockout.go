@@ -44,7 +44,7 @@ func (r *rekeyer) checkLockouts(ctx context.Context, after states.Trust) error {
 	}
 	r.Show("Unchecked", "the cluster knows only the newest certificate of each user. It cannot tell whether every machine\n"+
 		"has renewed, has read the new ca.pem, or has a new copy for --trusted-ca-file")
-	needsPerson := len(warnings) > 0 && !r.force
+	needsPerson := len(warnings) > 0 && !r.Force
 	for _, text := range warnings {
 		r.ShowLine(plan.Line{Label: operation.Warning, Text: text, NeedsPerson: needsPerson})
 	}

@@ -77,7 +77,7 @@ func TestRekey_NamesApplicationsBeforeItClosesTheOldKey(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder
-			r := rekeyer{fresh: fresh, force: c.force}
+			r := rekeyer{fresh: fresh, Rotation: Rotation{CloseOld: true, Force: c.force}}
 			if c.alias != "" {
 				r.aliasProblem = checkAlias(t.Context(), c.alias, fresh)
 			}
@@ -86,7 +86,7 @@ func TestRekey_NamesApplicationsBeforeItClosesTheOldKey(t *testing.T) {
 			r.groups = make(cluster.Groups, 1)
 			r.inspect = func(*clusterview.Server) string { return "" }
 			r.rollout = rollout.Rollout{Tag: func(context.Context, map[string]string) error { return errTagged }}
-			err := r.run(t.Context(), true)
+			err := r.run(t.Context())
 			if errors.Is(err, errTagged) != c.closes || r.Plan.NeedsPerson == c.isSafe {
 				t.Errorf("got %v, and needs a person: %t", err, r.Plan.NeedsPerson)
 			}

@@ -11,40 +11,40 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
-	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Rekey adds a CA key, or with closeOld rejects all others. With force, --yes also confirms that
-// applications lose access.
-func (f *Flags) Rekey(ctx context.Context, call *command.Call, newKey string, closeOld, force bool) error {
+// Rotation is what the flags of rekey ask for.
+type Rotation struct {
+	NewKey   string // empty: that of the rotation in progress, or else a key that is created
+	CloseOld bool   // reject all other keys
+	Force    bool   // --yes also confirms that applications lose access
+	Owner    Owner  // nil unless the command names a cluster
+}
+
+// Rekey adds a CA key, or rejects all others.
+func (f *Flags) Rekey(ctx context.Context, call *command.Call, asked Rotation) error {
 	c, err := f.config(ctx, call)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case newKey == "":
-		return cli.UsageError(cli.WithHint(errors.New("no new key specified"), "specify it with --new-key; to create one, see "+docs.Pages+"ca-key.md#create-the-key"))
-	case !c.HasAuthority():
+	}
+	if !c.HasAuthority() {
 		return cli.UsageError(cli.WithHint(errors.New("no current key specified"),
 			"specify it with --authority-key; to encrypt a cluster that has none, use etcd-appliance secure"))
 	}
-	r := rekeyer{alias: "ALIAS", force: force}
-	if name := c.TLS.SigningKey(); strings.HasPrefix(name, "alias/") {
-		r.alias = name
-	}
-	if r.fresh, err = connect.Key(ctx, newKey); err != nil {
+	r := rekeyer{Rotation: asked, clusterName: c.ClusterName, alias: aliasOf(call.Stack, &c)}
+	if err := r.findKeys(ctx, call, &c); err != nil {
 		return err
 	}
 	with := c // the members may not know the new key yet
-	if closeOld {
-		with.TLS.AuthorityKey = newKey
-	} else if r.old, err = otherKey(ctx, &c, r.fresh); err != nil {
-		return err
+	if r.CloseOld {
+		with.TLS.AuthorityKey = r.fresh.ID()
 	}
 	if err := r.begin(ctx, call, f, &with); err != nil {
 		return err
@@ -54,15 +54,15 @@ func (f *Flags) Rekey(ctx context.Context, call *command.Call, newKey string, cl
 		return r.respond(ctx, call.Query)
 	}
 	if f.cancel {
-		return r.cancel(ctx, &c, closeOld)
+		return r.cancel(ctx, &c)
 	}
 	if r.wanted, err = r.groups.Capacity(ctx); err != nil {
 		return fmt.Errorf("read the size of the group: %w", err)
 	}
-	if closeOld && r.alias == c.TLS.SigningKey() {
+	if r.CloseOld && r.alias != "" {
 		r.aliasProblem = checkAlias(ctx, r.alias, r.fresh)
 	}
-	return r.run(ctx, closeOld)
+	return r.run(ctx)
 }
 
 // checkAlias returns an error unless an alias leads to the new key. Timers verify the members with
@@ -75,24 +75,16 @@ func checkAlias(ctx context.Context, alias string, fresh *authority.Key) error {
 	return err
 }
 
-// otherKey returns the key of the configuration that is not the new one; nil if there is none. On an instance the configuration may have both.
-func otherKey(ctx context.Context, c *config.Config, fresh *authority.Key) (*authority.Key, error) {
-	for name := range strings.FieldsSeq(c.TLS.AuthorityKey) {
-		if key, err := connect.Key(ctx, name); err != nil || key.Trust() != fresh.Trust() {
-			return key, err
-		}
-	}
-	return nil, nil
-}
-
 // rekeyer changes the authority key of a cluster.
 type rekeyer struct {
 	change
-	old, fresh *authority.Key // old is nil if only the new one is known, or needed
-	alias      string         // by which the old key is known
+	Rotation
+	clusterName string
+	old         *authority.Key // nil if only the new one is known, or needed
+	fresh       *authority.Key // nil until it is created
+	alias       string         // by which instances and applications find the key; may be empty
 
 	wanted       int   // how many instances the groups want
-	force        bool  // no person has to confirm a lockout
 	aliasProblem error // why timers will not find the new key
 }
 
@@ -112,12 +104,17 @@ func describeTrust(keys states.Trust) string {
 }
 
 // cancel takes back the step that the command line names.
-func (r *rekeyer) cancel(ctx context.Context, c *config.Config, closeOld bool) (err error) {
-	if r.old, err = otherKey(ctx, c, r.fresh); r.old == nil {
-		return cmp.Or(err, cli.WithHint(errors.New("the old key is unknown"), "specify it with --authority-key"))
+func (r *rekeyer) cancel(ctx context.Context, c *config.Config) (err error) {
+	if r.fresh == nil {
+		return cli.WithHint(errors.New("no rotation is in progress"), "etcd-appliance status shows the cluster's state")
+	}
+	if r.old == nil {
+		if r.old, err = otherKey(ctx, c, r.fresh); r.old == nil {
+			return cmp.Or(err, cli.WithHint(errors.New("the old key is unknown"), "specify it with --authority-key"))
+		}
 	}
 	before := r.old.Trust()
-	if closeOld {
+	if r.CloseOld {
 		before = r.fresh.Trust() + " " + before
 	}
 	tagged, err := r.groups.TagValues(ctx, effects.KeyTag)
@@ -159,7 +156,7 @@ func (r *rekeyer) awaitMembers(ctx context.Context) ([]states.Member, error) {
 	return members, err
 }
 
-func (r *rekeyer) run(ctx context.Context, closeOld bool) error {
+func (r *rekeyer) run(ctx context.Context) error {
 	members, err := r.awaitMembers(ctx)
 	if err != nil {
 		return err
@@ -168,60 +165,134 @@ func (r *rekeyer) run(ctx context.Context, closeOld bool) error {
 	if slices.ContainsFunc(members, func(m states.Member) bool { return strings.HasPrefix(m.ClientURL, "http://") }) {
 		return cli.WithHint(errors.New("the key cannot be rotated while members accept plain HTTP"), "run etcd-appliance secure --close-http first")
 	}
-	only := r.fresh.Trust()
-	renewed := !slices.ContainsFunc(members, func(m states.Member) bool { return !strings.HasPrefix(string(m.Trust), string(only)) })
-	steps := []states.Trust{only}
-	switch {
-	case allTrust(members, only):
-		r.finished()
+	if r.CloseOld {
+		return r.closeOld(ctx, members)
+	}
+	return r.addNew(ctx, members)
+}
+
+// notCreated stands for the new key in a plan.
+const notCreated states.Trust = "new"
+
+// newTrust returns what a member shows that trusts only the new key.
+func (r *rekeyer) newTrust() states.Trust {
+	if r.fresh == nil {
+		return notCreated
+	}
+	return r.fresh.Trust()
+}
+
+// haveRenewed reports whether each member has its certificates from the new key.
+func (r *rekeyer) haveRenewed(members []states.Member) bool {
+	return !slices.ContainsFunc(members, func(m states.Member) bool { return !strings.HasPrefix(string(m.Trust), string(r.newTrust())) })
+}
+
+// steps returns what the members trust after each restart: first the new key too, and then it signs.
+func (r *rekeyer) steps(members []states.Member) []states.Trust {
+	if r.haveRenewed(members) {
 		return nil
-	case closeOld && !renewed:
-		return cli.WithHint(errors.New("some members do not have certificates from the new key yet"), "run this command without --close-old first")
-	case closeOld:
-	case renewed:
-		r.explain()
-		return nil
-	case r.old == nil:
+	}
+	return []states.Trust{r.old.Trust() + " " + r.newTrust(), r.newTrust() + " " + r.old.Trust()}
+}
+
+// addNew is the first command of a rotation.
+func (r *rekeyer) addNew(ctx context.Context, members []states.Member) error {
+	if r.old == nil && !r.haveRenewed(members) {
 		return cli.WithHint(errors.New("the new key is the same as the current one, but some members do not use it"), "specify the current key with --authority-key")
-	default:
-		steps = []states.Trust{r.old.Trust() + " " + only, only + " " + r.old.Trust()}
 	}
-	if err := r.showPlan(ctx, members, steps); err != nil {
-		return err
+	if r.fresh == nil {
+		r.Show("Creates", "a KMS key, with the policy of the current key %s", r.old.ID())
+		r.Does(plan.Add, "ca_key", string(notCreated))
 	}
-	if !r.confirmed(ctx) {
-		return ui.ErrCanceled
-	}
-	for i, step := range steps {
-		if allTrust(members, steps[i:]...) {
-			continue // an earlier run has done it
-		}
-		done := func(now []states.Member) bool { members = now; return allTrust(now, step) && r.hasAll(now) }
-		if err := r.apply(ctx, map[string]string{effects.KeyTag: r.names(step)}, done); err != nil {
+	if steps := r.steps(members); steps != nil {
+		if err := r.showPlan(ctx, members, steps); err != nil {
 			return err
 		}
 	}
-	if closeOld {
-		r.finished()
-	} else {
-		r.explain()
+	move, err := r.planMove(ctx)
+	if err != nil {
+		return err
+	}
+	if move != nil || !r.haveRenewed(members) {
+		if !r.confirmed(ctx) {
+			return ui.ErrCanceled
+		}
+		if err := r.renew(ctx, members); err != nil {
+			return err
+		}
+		if err := r.runMove(ctx, move); err != nil {
+			return err
+		}
+	}
+	r.Output("key", r.fresh.ARN())
+	if allTrust(members, r.newTrust()) {
+		r.Say("The members accept only certificates from the new key.")
+		return nil
+	}
+	r.Say(`Every member has certificates from the new key, and still accepts the old ones. Next steps:
+1. Let your applications renew their certificates. etcd-appliance status names those that have not.
+2. Restart those that read ca.pem only at startup, such as kube-apiserver.
+3. Run etcd-appliance rekey --close-old`)
+	return nil
+}
+
+// renew gives all members certificates from the new key.
+func (r *rekeyer) renew(ctx context.Context, members []states.Member) error {
+	if r.haveRenewed(members) {
+		return nil
+	}
+	if r.fresh == nil {
+		if err := r.createKey(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.groups.Tag(ctx, map[string]string{rotationTag: r.old.ID() + " " + r.fresh.ID()}); err != nil {
+		return cli.WithHint(err, "run the command again with --new-key "+r.fresh.ID())
+	}
+	return r.take(ctx, members, r.steps(members))
+}
+
+// closeOld is the second command of a rotation.
+func (r *rekeyer) closeOld(ctx context.Context, members []states.Member) error {
+	steps := []states.Trust{r.newTrust()}
+	if !r.haveRenewed(members) {
+		return cli.WithHint(errors.New("some members do not have certificates from the new key yet"), "run this command without --close-old first")
+	}
+	if !allTrust(members, steps...) {
+		if err := r.showPlan(ctx, members, steps); err != nil {
+			return err
+		}
+		if !r.confirmed(ctx) {
+			return ui.ErrCanceled
+		}
+		if err := r.take(ctx, members, steps); err != nil {
+			return err
+		}
+	}
+	r.Output("key", r.fresh.ARN())
+	r.Say("The members accept only certificates from the new key.")
+	if r.old != nil {
+		r.Output("old_key", r.old.ARN())
+		r.Say("Unless another cluster uses the old key, delete it:\n  aws kms schedule-key-deletion --key-id " + r.old.ID())
 	}
 	return nil
 }
 
-// explain says what is left to do before the old key can be closed.
-func (r *rekeyer) explain() {
-	fmt.Fprintf(r.Out, `Every member has certificates from the new key, and still accepts the old ones. Next steps:
-1. Point the alias of the key to the new one:
-   aws kms update-alias --alias-name %s --target-key-id %s
-   With a template, also set AuthorityKeyArn (Terraform: authority_key_arn), or it keeps the old key.
-2. Renew the certificates of your clients. Restart those that read ca.pem only at startup, such as kube-apiserver.
-3. Run this command again with --close-old.
-`, r.alias, r.fresh.ID())
-}
-
-func (r *rekeyer) finished() {
-	fmt.Fprintln(r.Out, "The members accept only certificates from the new key. You can schedule the old key for deletion.")
+// take takes the steps that an earlier run has not.
+func (r *rekeyer) take(ctx context.Context, members []states.Member, steps []states.Trust) error {
+	for i, step := range steps {
+		if allTrust(members, steps[i:]...) {
+			continue
+		}
+		done := func(now []states.Member) bool {
+			members = now
+			return allTrust(now, step) && r.hasAll(now)
+		}
+		if err := r.apply(ctx, map[string]string{effects.KeyTag: r.names(step)}, done); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // showPlan says what the steps will do. It returns an error if they must not be taken.
@@ -232,6 +303,7 @@ func (r *rekeyer) showPlan(ctx context.Context, members []states.Member, steps [
 	}
 	restarts := fmt.Sprintf("each of the %d members %s, one at a time, leader last.", len(members), often)
 	after := steps[len(steps)-1]
+	r.Sets("ca_key", "trusted", string(members[0].Trust), string(after))
 	if !dropsKey(members, after) {
 		r.Show("Restarts", "%s Clients are not affected.", restarts)
 		return nil

@@ -90,6 +90,7 @@ func (s *securer) run(ctx context.Context) error {
 	var tags map[string]string
 	if least < s.target {
 		s.showPlan(len(members))
+		s.Sets("encryption", "cluster", least.String(), s.target.String())
 		if !s.confirmed(ctx) {
 			return ui.ErrCanceled
 		}

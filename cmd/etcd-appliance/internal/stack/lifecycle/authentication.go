@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -60,6 +61,9 @@ func (p parameters) access() string {
 	if source == "" {
 		return ifEmpty
 	}
+	if _, point := config.SplitCopy(p["RestoreFrom"]); point.Cluster != 0 {
+		return "none of the original's users, roles or passwords; authentication stays as in the backup"
+	}
 	kept := "authentication and users stay as in " + source
 	if isCertain {
 		return kept
@@ -70,6 +74,7 @@ func (p parameters) access() string {
 // showAccess prints the next steps. It suggests a prefix without a condition only if etcd enforces it.
 func (s *Session) showAccess(k *stack) {
 	p := k.parameters
+	s.Output("endpoint", k.output("Endpoint"))
 	s.say("Clients in %s connect to %s", p.clients(), k.output("Endpoint"))
 	prefix := "--prefix /app/ "
 	source, _ := p.source()
@@ -82,10 +87,10 @@ func (s *Session) showAccess(k *stack) {
 	}
 	if p["Tls"] == "on" {
 		s.say("To give an application access:")
-		s.say("  etcd-appliance admit app %s--role ARN-OF-ITS-IAM-ROLE --stack %s", prefix, k.name)
+		s.say("  etcd-appliance admit app %s--role ARN-OF-ITS-IAM-ROLE", prefix)
 	}
 	s.say("To check the cluster:")
-	s.say("  etcd-appliance status --stack %s", k.name)
+	s.say("  etcd-appliance status")
 }
 
 // checkAuthentication lets the parameter follow the cluster, but not lead it. It also refuses the
@@ -95,9 +100,9 @@ func (u *update) checkAuthentication(context.Context) error {
 	if !isAsked || u.showsAuthentication(value == "on") {
 		return nil
 	}
-	hint := "enable it with etcd-appliance admit NAME --prefix PREFIX --enforce --stack " + u.stack.name
+	hint := "enable it with etcd-appliance admit NAME --prefix PREFIX --enforce"
 	if value == "off" {
-		hint = "disable it with etcd-appliance etcdctl --stack " + u.stack.name + " auth disable"
+		hint = "disable it with etcd-appliance etcdctl auth disable"
 	}
 	return refuse(hint, "Authentication applies only to a new cluster, so an update cannot turn it %s", value)
 }

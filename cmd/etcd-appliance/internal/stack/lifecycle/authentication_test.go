@@ -9,6 +9,7 @@ import (
 
 func TestCreate_PlanStatesResultingAccess(t *testing.T) {
 	d := newDesk(t)
+	d.addBackup()
 	d.session.DryRun = true
 	for assignments, want := range map[string]string{
 		"":                   "authentication is on: each application",
@@ -16,10 +17,10 @@ func TestCreate_PlanStatesResultingAccess(t *testing.T) {
 		"Tls=off":            "authentication is off, because Tls is off: every client",
 		"EtcdVersion=3.4 Source=https://example.org/a SourceSha256=none": "authentication is off, because etcd is older than 3.5",
 		"Join=10.0.0.5": "authentication and users stay as in the cluster that it joins\n",
-		"RestoreFrom=s3://backups/a Authentication=off": "authentication and users stay as in the backup\n",
-		"ArchiveBucket=backups":                         "[^\n]*stay as in the backup, if there is one. Otherwise authentication is on",
-		"ArchiveBucket=backups RestoreFrom=none":        "authentication is on",
-		"ArchiveBucket=none":                            "authentication is on",
+		"RestoreFrom=s3://backups/prod Authentication=off": "authentication and users stay as in the backup\n",
+		"ArchiveBucket=backups":                            "[^\n]*stay as in the backup, if there is one. Otherwise authentication is on",
+		"ArchiveBucket=backups RestoreFrom=none":           "authentication is on",
+		"ArchiveBucket=none":                               "authentication is on",
 	} {
 		r := Request{Name: "prod", Set: strings.Fields(assignments)}
 		if !strings.Contains(assignments, "Source=") {
@@ -41,10 +42,11 @@ func TestCreate_PromisesPrefixOnlyWithAuthentication(t *testing.T) {
 		{"Authentication=on", ":2379\nTo give an application access:\n[^\n]*--prefix /app/", false},
 		{"Authentication=off", ":2379\n[^\n]*without authentication[^\n]*\n[^\n]*\n[^\n]*admit app --role", true},
 		{"Tls=off", ":2379\n[^\n]*without authentication[^\n]*\nTo check", false},
-		{"RestoreFrom=s3://backups/a", ":2379\n[^\n]*only if authentication is on", false},
+		{"RestoreFrom=s3://backups/prod", ":2379\n[^\n]*only if authentication is on", false},
 	} {
 		t.Run(c.set, func(t *testing.T) {
 			d := newDesk(t)
+			d.addBackup()
 			d.expect(d.create(c.set), "Clients in [^\n]*"+c.want)
 			userData := d.launched()[0].UserData
 			isNamed := strings.Contains(userData, "AUTHENTICATION")
@@ -58,10 +60,10 @@ func TestCreate_PromisesPrefixOnlyWithAuthentication(t *testing.T) {
 func TestUpdate_LetsAuthenticationOnlyFollowTheCluster(t *testing.T) {
 	d := newDesk(t)
 	d.running("Authentication=off")
-	d.expect(d.typed("--set=Authentication=on --force"), "!only to a new cluster.*admit NAME --prefix PREFIX --enforce --stack prod")
+	d.expect(d.typed("--set=Authentication=on --force"), "!only to a new cluster.*admit NAME --prefix PREFIX --enforce")
 	d.authentication.Store(aws.Bool(true))
 	d.awaitHealthy()
-	d.expect(d.typed("--set=Authentication=off"), "!only to a new cluster.*etcdctl --stack prod auth disable")
+	d.expect(d.typed("--set=Authentication=off"), "!only to a new cluster.*etcdctl auth disable")
 	d.expect(d.typed("--set=Authentication=on"), "Authentication from off to on.*updated and healthy")
 	d.authentication.Store(aws.Bool(false))
 	d.awaitHealthy()

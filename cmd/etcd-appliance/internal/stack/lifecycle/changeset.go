@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
@@ -175,6 +176,9 @@ func isReplaced(c *types.ResourceChange) bool {
 	}
 	return c.Replacement == types.ReplacementTrue || c.Replacement == types.ReplacementConditional && slices.ContainsFunc(c.Details, isAlways)
 }
+
+// actions are the verbs of [describeChange] for --json.
+var actions = map[string]plan.Action{"Adds": plan.Add, "Removes": plan.Remove, "Replaces": plan.Replace, "Changes": plan.Modify}
 
 func describeChange(c *types.ResourceChange) (verb, what string) {
 	what = fmt.Sprintf("%s (%s)", aws.ToString(c.LogicalResourceId), aws.ToString(c.ResourceType))

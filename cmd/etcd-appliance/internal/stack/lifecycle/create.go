@@ -26,6 +26,9 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 	if !clusterName.MatchString(r.Name) {
 		return cli.UsageError(refuse("use up to 40 lower-case letters, digits and hyphens, such as prod", "%q is not a valid cluster name", r.Name))
 	}
+	if err := r.checkCopy(); err != nil {
+		return cli.UsageError(err)
+	}
 	t, err := parseTemplate(templates.CloudFormation())
 	if err != nil {
 		return err
@@ -52,7 +55,7 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 		return s.Create(ctx, r)
 	default:
 		if was, err := s.wasComplete(ctx, k); was || err != nil {
-			return cmp.Or(err, refuse("run etcd-appliance delete --stack "+r.Name+" first", "the stack %s is in the state %s", r.Name, k.StackStatus))
+			return cmp.Or(err, refuse("run etcd-appliance delete first", "the stack %s is in the state %s", r.Name, k.StackStatus))
 		}
 	}
 	c := &creation{Session: s, request: r, template: t, failed: k, findings: findings{force: r.Force}}
@@ -68,6 +71,11 @@ func (s *Session) Create(ctx context.Context, r *Request) error {
 }
 
 func (c *creation) apply(ctx context.Context) error {
+	if c.lacksLinkedRole {
+		if err := c.createLinkedRole(ctx); err != nil {
+			return err
+		}
+	}
 	if c.software != nil && !c.software.isStored {
 		ui.WaitsFor(ctx, "the release to be built and uploaded")
 		if err := c.prepare(ctx, c.software, c.parameters); err != nil {
@@ -105,7 +113,7 @@ func (c *creation) apply(ctx context.Context) error {
 	}
 	c.say("Creating the stack, which takes about ten minutes. If you interrupt this, run it again to resume.")
 	if p := c.parameters; strings.HasPrefix(p["RestoreFrom"], "s3://") || p["ArchiveBucket"] != "" && p["ArchiveBucket"] != "none" {
-		c.say("A restore can take long, so the stack waits for up to 12 hours. To give up, run etcd-appliance delete --stack %s --force", name)
+		c.say("A restore can take long, so the stack waits for up to 12 hours. To give up, run etcd-appliance delete --force")
 	}
 	if joins {
 		c.say("The stack may not complete before its instances have joined. Once they run, continue in another terminal: " + docs.Pages + "migrate.md")
@@ -120,7 +128,10 @@ func (s *Session) resumeCreate(ctx context.Context, r *Request, t *template, k *
 		return err
 	}
 	if lines := differences(k.parameters, asked); len(lines) > 0 {
-		return refuse("use etcd-appliance update --stack "+k.name, "%s exists, and this would change %s", k.name, list(lines))
+		return refuse("use etcd-appliance update", "%s exists, and this would change %s", k.name, list(lines))
+	}
+	if err := s.checkIsCopy(ctx, r, k); err != nil {
+		return err
 	}
 	s.say("The stack %s exists, in the state %s.", k.name, k.StackStatus)
 	switch {
@@ -132,9 +143,12 @@ func (s *Session) resumeCreate(ctx context.Context, r *Request, t *template, k *
 		if err := s.supplement(ctx, k); err != nil {
 			return err
 		}
+		if err := s.closeSource(ctx, k); err != nil {
+			return err
+		}
 	}
 	if g, err := s.groupOf(ctx, k); err != nil || g.isEmpty() {
-		return cmp.Or(err, refuse("if a deletion was interrupted, complete it with etcd-appliance delete --stack "+k.name, "%s has no instances", k.name))
+		return cmp.Or(err, refuse("if a deletion was interrupted, complete it with etcd-appliance delete", "%s has no instances", k.name))
 	}
 	s.showAccess(k)
 	return nil
@@ -155,8 +169,10 @@ func (s *Session) awaitCreation(ctx context.Context, k *stack) error {
 	if k = p.stack; !k.isComplete() {
 		return s.failedCreation(ctx, p)
 	}
-	// The template's condition Wait.
-	if v := k.parameters; v["WaitForCluster"] == "on" && v["Join"]+v["ActiveRegions"] == "" {
+	if err := s.closeSource(ctx, k); err != nil {
+		return err
+	}
+	if k.parameters.waitsForCluster() {
 		s.say("\n%s is ready.", k.name)
 	} else {
 		s.say("\nThe stack %s is complete, but it did not wait for the cluster to start.", k.name)
@@ -166,6 +182,11 @@ func (s *Session) awaitCreation(ctx context.Context, k *stack) error {
 		s.say("To receive alarms, confirm the email that AWS has sent to %s.", email)
 	}
 	return nil
+}
+
+// waitsForCluster is the template's condition Wait.
+func (p parameters) waitsForCluster() bool {
+	return p["WaitForCluster"] == "on" && p["Join"]+p["ActiveRegions"] == ""
 }
 
 // supplement does for a new stack what its template cannot. The daemons wait for the key.

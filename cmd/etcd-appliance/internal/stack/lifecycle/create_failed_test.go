@@ -255,6 +255,7 @@ func TestCreate_DoesNotBlameALaunchThatWasOvercome(t *testing.T) {
 
 func TestCreate_OutlastsTheUsualDeadlineWithData(t *testing.T) {
 	d := newDesk(t)
+	d.addBackup()
 	d.silent.Store(true)
 	d.cloud.Stacks().ShortenTimeout(300 * time.Millisecond)
 	time.AfterFunc(900*time.Millisecond, func() { d.silent.Store(false) })

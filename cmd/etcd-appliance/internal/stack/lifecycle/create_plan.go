@@ -12,8 +12,10 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -25,6 +27,9 @@ type creation struct {
 	failed   *stack // has the name, and is deleted first
 	before   *stack // the failed or deleted stack whose resources are reused
 
+	original *stack // of a copy
+	copied   *archive.Plan
+
 	parameters parameters
 	tags       []types.Tag
 	inherited  retained
@@ -34,25 +39,42 @@ type creation struct {
 	software   *software // nil if the parameters name a release
 	alias      string    // exists for the cluster's key, and is created again by the stack
 	dropsClaim bool      // see isLeftByFailure
+
+	lacksLinkedRole bool
 	findings
 }
 
-// plan checks everything that can be checked, and changes nothing.
+// plan checks everything that can be checked, and changes nothing. It returns all obstacles, because
+// some take a day to remove.
 func (c *creation) plan(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{
-		c.planParameters, c.planTags, c.checkName, c.planNetwork, c.planClients, c.checkSpeed, c.planZone, c.planOperator,
-		c.planRootDevice, c.planSoftware, c.checkSettings,
-	} {
+	for _, step := range []func(context.Context) error{c.planParameters, c.planTags, c.planInstance} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
-	return nil
+	var obstacles cli.Obstacles
+	// In each list, a step needs the ones before it.
+	for _, steps := range [][]func(context.Context) error{
+		{c.checkName}, {c.checkPlan}, {c.checkQuota}, {c.planLinkedRole}, {c.planNetwork, c.planClients, c.planZone},
+		{c.checkSource}, {c.checkSpeed}, {c.planOperator}, {c.planRootDevice}, {c.planSoftware, c.checkSettings},
+	} {
+		for _, step := range steps {
+			err := step(ctx)
+			if ctx.Err() != nil || cli.IsUsageError(err) {
+				return cmp.Or(err, ui.ErrCanceled)
+			}
+			if err != nil {
+				obstacles = append(obstacles, err)
+				break
+			}
+		}
+	}
+	return obstacles.Err()
 }
 
 // notInherited are the parameters that a new stack does not take from its predecessor.
 var notInherited = []string{
-	"Source", "SourceSha256", "SourceObjectArn", "Join", "RestoreFrom", "WaitForCluster", "DeletionProtection",
+	"Source", "SourceSha256", "SourceObjectArn", "Join", "RestoreFrom", restoreAccess, "WaitForCluster", "DeletionProtection",
 	"HostedZoneId", "AuthorityKeyArn", "EtcdVersionPrev", "RootDevice",
 }
 
@@ -66,6 +88,11 @@ func (c *creation) planParameters(ctx context.Context) (err error) {
 	}
 	if c.before != nil {
 		if err := c.inherit(ctx, c.before, p); err != nil {
+			return err
+		}
+	}
+	if c.request.From != "" {
+		if err := c.planCopy(ctx, p); err != nil {
 			return err
 		}
 	}
@@ -174,7 +201,7 @@ func (c *creation) checkName(ctx context.Context) error {
 		return err
 	case g != nil && c.failed != nil && g.stackName() == c.failed.name:
 		if !g.isEmpty() {
-			return refuse("run etcd-appliance delete --stack "+c.failed.name+" first", "the failed stack still has instances, which may be members of a cluster")
+			return refuse("run etcd-appliance delete first", "the failed stack still has instances, which may be members of a cluster")
 		}
 	case g != nil:
 		return refuse("choose another name", "the group %s exists", g.name())
@@ -195,11 +222,15 @@ func (c *creation) checkName(ctx context.Context) error {
 		"the KMS alias %s exists", alias)
 }
 
+func (c *creation) planInstance(ctx context.Context) (err error) {
+	p := c.parameters
+	c.instance, err = c.instanceType(ctx, p["InstanceType"])
+	p["ImageId"] = imageFor(p["ImageId"], c.instance.arch)
+	return err
+}
+
 func (c *creation) planNetwork(ctx context.Context) (err error) {
 	p := c.parameters
-	if c.instance, err = c.instanceType(ctx, p["InstanceType"]); err != nil {
-		return err
-	}
 	if c.vpc, err = c.network(ctx, p); err != nil {
 		return err
 	}
@@ -226,7 +257,11 @@ func (c *creation) planNetwork(ctx context.Context) (err error) {
 		c.warnings = append(c.warnings, "with fewer than three availability zones, the loss of one can stop the cluster")
 	}
 	p["VpcId"], p["Subnets"] = c.vpc.id, strings.Join(ids, ",")
-	p["ImageId"] = imageFor(p["ImageId"], c.instance.arch)
+	if i := slices.IndexFunc(c.subnets, func(s ec2types.Subnet) bool { return c.vpc.egressOf(&s) == blocked }); i >= 0 {
+		if err := c.object(c.vpc.unblock(), "%s: %s", ids[i], blockedText); err != nil { // VPC endpoints may be enough
+			return err
+		}
+	}
 	return c.checkDNS(ctx, c.vpc.id)
 }
 
@@ -250,6 +285,9 @@ func (c *creation) planZone(ctx context.Context) error {
 	}
 	if c.before != nil && found == c.inherited.zone && p["StackVersion"] == c.before.cluster() {
 		c.dropsClaim, err = c.isLeftByFailure(ctx, &claim)
+	}
+	if err == nil && !c.dropsClaim && c.original != nil { // the daemons would follow the claim
+		return refuse("choose another name, or run etcd-appliance delete "+c.request.Name+" --purge", "a cluster named %s has run in the hosted zone %s before", p["StackVersion"], p["HostedZone"])
 	}
 	if err != nil || c.dropsClaim || p["ArchiveBucket"]+p["RestoreFrom"]+p["ActiveRegions"] != "" {
 		return err
@@ -279,8 +317,8 @@ func (c *creation) planSoftware(ctx context.Context) (err error) {
 	if c.parameters["Source"] != "" {
 		return nil
 	}
-	if c.request.Release == "" && c.before != nil {
-		if err := c.reuseRelease(ctx); err != nil || c.software != nil {
+	if from := cmp.Or(c.original, c.before); c.request.Release == "" && from != nil {
+		if err := c.reuseRelease(ctx, from); err != nil || c.software != nil {
 			return err
 		}
 	}
@@ -290,8 +328,8 @@ func (c *creation) planSoftware(ctx context.Context) (err error) {
 
 func (c *creation) checkSettings(ctx context.Context) error {
 	inherited := "" // a cluster comes back as it was
-	if c.before != nil {
-		inherited = c.before.parameters["Settings"]
+	if from := cmp.Or(c.original, c.before); from != nil {
+		inherited = from.parameters["Settings"]
 	}
 	if err := c.checkVariables(ctx, &c.findings, inherited, c.parameters, false); err != nil {
 		return err
@@ -304,86 +342,4 @@ func (c *creation) checkSettings(ctx context.Context) error {
 	}
 	minor, _, _ := states.ParseWanted(version)
 	return c.checkEtcdArgs(c.parameters["Settings"], minor)
-}
-
-// described are the parameters that the fixed lines of a plan show.
-var described = []string{
-	"StackVersion", "HostedZone", "HostedZoneId", "InstanceCount", "InstanceType", "VolumeSize", "EtcdVersion", "VpcId", "Subnets",
-	"VolumeIops", "VolumeThroughput", "ClientCidr", "ClientCidr2", "ClientCidr3", clientGroup,
-	"ArchiveBucket", "AuthorityKeyArn", "OperatorRole", "OnQuorumLoss", "AlarmEmail", "Source", "SourceSha256",
-	"RootDevice", "Authentication",
-}
-
-func (c *creation) describePlan() {
-	p := c.parameters
-	newOr := func(existing string) string {
-		if existing == "" || existing == "none" {
-			return cmp.Or(existing, "new")
-		}
-		return "the existing " + existing
-	}
-	c.showAccount()
-	gib, speed := p.volume()
-	c.Show("Cluster", "%s: etcd %s on %s x %s, each with a data volume of %d GiB, %s", p["StackVersion"], p["EtcdVersion"], p["InstanceCount"], p["InstanceType"], gib, speed)
-	c.Show("Network", "%s, open to clients in %s", p["VpcId"], cmp.Or(p.clients(), "no range or group"))
-	for _, subnet := range c.subnets {
-		c.Show("", "%s in %s", *subnet.SubnetId, *subnet.AvailabilityZone)
-	}
-	c.Show("DNS", "%s.%s; hosted zone: %s", p["StackVersion"], p["HostedZone"], newOr(p["HostedZoneId"]))
-	c.Show("Archive", "S3 bucket: %s", newOr(p["ArchiveBucket"]))
-	if p["Tls"] == "on" {
-		c.Show("TLS", "CA key in KMS: %s; operator role: %s", newOr(p["AuthorityKeyArn"]), cmp.Or(p["OperatorRole"], "none"))
-	}
-	c.Show("Access", "%s", p.access())
-	c.Show("Also", "an auto-scaling group, a launch template, security groups, an IAM role, and termination protection")
-	c.Show("Recovery", "%s", p.recovery())
-	c.Show("Alarms", "%s", cmp.Or(p["AlarmEmail"], p["AlarmTopic"], "nobody is notified; add --email"))
-	if c.software != nil {
-		c.Show("Release", "%s, stored in s3://%s", c.software, c.releases(p))
-	} else {
-		c.Show("Release", "%s", p["Source"])
-	}
-	defaults := c.template.defaults()
-	for _, name := range p.names() {
-		if p[name] != defaults[name] && !slices.Contains(described, name) {
-			c.Show("Parameter", "%s=%s", name, p[name])
-		}
-	}
-	if p.mayContinueArchive() {
-		c.Show("Data", "restored from s3://%s/%s, if an earlier cluster of this name has left a backup there", p["ArchiveBucket"], p["StackVersion"])
-	}
-	if c.failed != nil {
-		c.Show("Deletes", "the failed stack of this name, before the new one is created")
-	}
-	if c.dropsClaim {
-		c.Show("Deletes", "the DNS records of the failed attempt, which has archived no data")
-	}
-	if c.alias != "" {
-		c.Show("Replaces", "the KMS alias %s with an alias that the stack owns, for the same key", c.alias)
-	}
-	isPublic := slices.ContainsFunc(c.subnets, func(s ec2types.Subnet) bool { return aws.ToBool(s.MapPublicIpOnLaunch) })
-	c.Show("Cost", "about %.0f USD a month, estimated from list prices in us-east-1: "+docs.Pages+"guarantees.md#cost", monthlyCost(p, &c.instance, isPublic))
-	c.showFindings(&c.findings)
-}
-
-// recovery describes what follows the loss of a majority.
-func (p parameters) recovery() string {
-	if p["OnQuorumLoss"] != "recover" {
-		return "manual: if most instances are lost, the cluster waits for you to run etcd-appliance recover"
-	}
-	if wait := variablesOf(p["Settings"])["ETCD_APPLIANCE_RECOVER_AFTER"]; wait != "" {
-		return "automatic: starts " + wait + " after most instances are terminated"
-	}
-	return "automatic: starts within a minute if most instances are terminated"
-}
-
-// monthlyCost estimates USD from the list prices in docs/guarantees.md#cost. It scales the price of
-// m6i.large, 0.096 an hour, by vCPUs and memory.
-func monthlyCost(p parameters, t *instanceType, hasPublicAddress bool) float64 {
-	const hours, rootVolume, services = 730, 8, 8.4
-	instance := hours*(0.034*t.cpus+0.0035*t.gib) + 0.08*rootVolume + p.volumeCost()
-	if hasPublicAddress {
-		instance += hours * 0.005
-	}
-	return float64(p.size())*instance + services
 }

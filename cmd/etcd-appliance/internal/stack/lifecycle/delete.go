@@ -16,6 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 )
@@ -103,9 +104,9 @@ func (d *deletion) check(ctx context.Context) error {
 	case k.parameters["ActiveRegions"] != "":
 		return refuse("see "+docs.Pages+"group.md#uninstall", "%s has members in several regions, whose quorum and archive this command cannot check", k.name)
 	case k.parameters["DeletionProtection"] == "on" && d.group != nil:
-		return refuse("run etcd-appliance update --stack "+k.name+" --set DeletionProtection=off first", "%s has DeletionProtection", k.name)
+		return refuse("run etcd-appliance update --set DeletionProtection=off first", "%s has DeletionProtection", k.name)
 	case k.isBusy() && k.is("UPDATE_"):
-		return refuse("follow it with etcd-appliance update --stack "+k.name+", or add --cancel to roll it back", "an update of %s is in progress", k.name)
+		return refuse("follow it with etcd-appliance update, or add --cancel to roll it back", "an update of %s is in progress", k.name)
 	}
 	if err := d.checkNoMigration(ctx, k, d.group); err != nil || !d.keepsWrites() {
 		return err
@@ -117,7 +118,7 @@ func (d *deletion) check(ctx context.Context) error {
 	case d.left.bucket == "":
 		return refuse("take a snapshot, then add --force or --purge: "+docs.Pages+"without-archive.md#snapshots-without-an-archive", "%s has no archive, so all its data would be lost", k.name)
 	case !k.isMonitored():
-		return refuse("check the archive with etcd-appliance archive verify --stack "+k.name+forceHint, "without CloudWatch, the state of the archive is unknown")
+		return refuse("check the archive with etcd-appliance archive verify"+forceHint, "without CloudWatch, the state of the archive is unknown")
 	}
 	_, err := d.newestArchived(ctx)
 	return err
@@ -131,7 +132,7 @@ func (d *deletion) keepsArchive() bool {
 
 // newestArchived returns what a new cluster would restore, or why that lacks data.
 func (d *deletion) newestArchived(ctx context.Context) (*archive.Plan, error) {
-	store, err := connect.Archive(ctx, d.archiveURL(), "")
+	store, err := connect.Archive(ctx, d.stack.archiveURL(), "")
 	var plan *archive.Plan
 	if err == nil {
 		plan, err = archive.NewPlan(ctx, store, archive.Target{})
@@ -143,17 +144,16 @@ func (d *deletion) newestArchived(ctx context.Context) (*archive.Plan, error) {
 		err = errors.New(list(plan.Missing()))
 	}
 	if err != nil {
-		return nil, refuse("see etcd-appliance archive list --stack "+d.stack.name+forceHint, "the archive cannot restore all data: %w", err)
+		return nil, refuse("see etcd-appliance archive list"+forceHint, "the archive cannot restore all data: %w", err)
 	}
 	return plan, nil
 }
-
-func (d *deletion) archiveURL() string { return "s3://" + d.left.bucket + "/" + d.stack.cluster() }
 
 func (d *deletion) describePlan() {
 	d.showAccount()
 	if k := d.stack; !k.is("DELETE_COMPLETE") {
 		d.Show("Deletes", "the stack %s: its instances with their volumes, and its role, security groups and alarms", k.name)
+		d.Does(plan.Remove, "stack", k.name)
 	}
 	if !d.Purge {
 		d.showRetained(func(string) string { return "Keeps" })
@@ -166,6 +166,7 @@ func (d *deletion) describePlan() {
 	d.Show("Deletes", "the cluster's DNS records, logs and uploaded releases")
 	d.showRetained(func(resource string) string {
 		if d.left.owns(resource) {
+			d.Does(plan.Remove, "resource", resource)
 			return "Deletes"
 		}
 		return "Keeps"
@@ -176,7 +177,7 @@ func (d *deletion) describePlan() {
 }
 
 func (d *deletion) showRetained(verb func(resource string) string) {
-	for _, r := range [][2]string{{d.left.bucket, "the archive in " + d.archiveURL()}, {d.left.key, "the CA key " + d.left.key}, {d.left.zone, "the hosted zone " + d.left.zone}} {
+	for _, r := range [][2]string{{d.left.bucket, "the archive in " + d.stack.archiveURL()}, {d.left.key, "the CA key " + d.left.key}, {d.left.zone, "the hosted zone " + d.left.zone}} {
 		if r[0] != "" {
 			d.Show(verb(r[0]), "%s", r[1])
 		}
@@ -244,7 +245,7 @@ func (d *deletion) awaitArchived(ctx context.Context) error {
 	now := time.Now()
 	err := d.awaitSurvey(ctx, d.stack, 40*d.pause, func(v *status.Survey) error { return archivedSince(v.Here.Archive, now) })
 	if isObserved(err) {
-		return refuse("see etcd-appliance status --stack "+d.stack.name+forceHint, "nothing was deleted, because the last writes may not be archived: %w", err)
+		return refuse("see etcd-appliance status"+forceHint, "nothing was deleted, because the last writes may not be archived: %w", err)
 	}
 	return beforeChange(err)
 }
@@ -326,5 +327,5 @@ func (d *deletion) showKept() {
 		d.say("To bring it back with its data:\n  etcd-appliance create %s", name)
 		d.say("After 90 days, CloudFormation no longer lists the stack and its settings. Then run:\n  etcd-appliance create %s%s", name, all.flags(" \\\n    "))
 	}
-	d.say("To delete the archive and everything else that was kept, run within 90 days:\n  etcd-appliance delete --stack %s --purge", name)
+	d.say("To delete the archive and everything else that was kept, run within 90 days:\n  etcd-appliance delete --purge")
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
+
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
@@ -127,9 +129,11 @@ func (d *desk) turn(ctx context.Context, settings aws.Config) {
 	if serving == "" || d.silent.Load() {
 		return
 	}
-	cloudformation.NewFromConfig(settings).SignalResource(ctx, &cloudformation.SignalResourceInput{
-		StackName: aws.String("prod"), LogicalResourceId: aws.String("Group"), UniqueId: &serving, Status: "SUCCESS",
-	})
+	for _, name := range []string{"prod", "staging"} {
+		cloudformation.NewFromConfig(settings).SignalResource(ctx, &cloudformation.SignalResourceInput{
+			StackName: &name, LogicalResourceId: aws.String("Group"), UniqueId: &serving, Status: "SUCCESS",
+		})
+	}
 	now, name, stream := time.Now(), aws.String("/etcd-appliance/prod"), aws.String("status")
 	var lines []logstypes.InputLogEvent
 	for _, s := range d.statuses(serving, members, now) {
@@ -299,6 +303,15 @@ func (d *desk) claimOf(stackID string, members ...string) {
 func (d *desk) put(bucket, key string) {
 	_, err := s3.NewFromConfig(d.session.aws, forS3).PutObject(d.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader("data")})
 	d.must(err)
+}
+
+// addBackup creates the archive s3://backups/prod.
+func (d *desk) addBackup() {
+	_, err := s3.NewFromConfig(d.session.aws, forS3).CreateBucket(d.Context(), &s3.CreateBucketInput{
+		Bucket: aws.String("backups"), CreateBucketConfiguration: &s3types.CreateBucketConfiguration{LocationConstraint: "eu-central-1"},
+	})
+	d.must(err)
+	d.put("backups", snapshot)
 }
 
 // running creates a cluster that has a claim and a snapshot.

@@ -1,8 +1,10 @@
 package lifecycle
 
 import (
+	"net/mail"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/pflag"
 
@@ -29,6 +31,9 @@ func (r *Request) AddCreateFlags(flags *pflag.FlagSet) {
 	r.addFlags(flags, "(default: built from this program's source)")
 	flags.String("vpc", "", "`ID` of the VPC (default: the subnets', or the default VPC)")
 	cli.Selects.Set(flags, "vpc")
+	flags.StringVar(&r.From, "from", "", "copy the keys and the settings of this `cluster`, without its users")
+	cli.Selects.Set(flags, "from")
+	cli.Public.Set(flags, "from")
 	flags.StringArrayVar(&r.Tags, "tag", nil, "stack tag, as `KEY=VALUE`; repeatable")
 }
 
@@ -56,12 +61,19 @@ func (r *Request) addFlags(flags *pflag.FlagSet, release string) {
 
 // WithParameters adds the parameters that have dedicated flags, once those are parsed.
 func (r *Request) WithParameters(flags *pflag.FlagSet) *Request {
-	isSeparator := func(r rune) bool { return strings.ContainsRune(", \t\n", r) }
+	isSeparator := func(r rune) bool { return r == ',' || unicode.IsSpace(r) }
 	for _, p := range parameterFlags {
-		if flags.Changed(p.flag) {
-			value := strings.Join(strings.FieldsFunc(flags.Lookup(p.flag).Value.String(), isSeparator), ",")
-			r.Set = append(r.Set, p.parameter+"="+value)
+		if !flags.Changed(p.flag) {
+			continue
 		}
+		value := strings.TrimSpace(flags.Lookup(p.flag).Value.String())
+		if p.parameter == "Subnets" {
+			value = strings.Join(strings.FieldsFunc(value, isSeparator), ",")
+		}
+		if one, err := mail.ParseAddress(value); p.parameter == "AlarmEmail" && err == nil { // as copied from a mail program
+			value = one.Address
+		}
+		r.Set = append(r.Set, p.parameter+"="+value)
 	}
 	return r
 }

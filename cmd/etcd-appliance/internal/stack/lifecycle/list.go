@@ -150,6 +150,10 @@ func (s *Session) returnable(ctx context.Context, existing []Cluster) (list []Cl
 		if err != nil {
 			c.Problem = err.Error()
 		}
+		if isArchived {
+			overrides, _ := s.currentOverrides(ctx, k) // then the stack's version is shown
+			c.Etcd = cmp.Or(overrides["EtcdVersion"], c.Etcd)
+		}
 		if isArchived || err != nil {
 			list = append(list, c)
 		}

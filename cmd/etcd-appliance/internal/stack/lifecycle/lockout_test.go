@@ -12,7 +12,7 @@ func TestLockout_IsRefusedByCreateAndByUpdateOfRelease(t *testing.T) {
 	d.expect(d.session.Create(t.Context(), &r), "!reject clients that use TLS 1.2")
 
 	r.Force, r.Set = true, []string{"Tls=off"} // as an earlier release would have created it
-	d.must(d.session.Create(t.Context(), &r))
+	d.expect(d.session.Create(t.Context(), &r), "is ready")
 	d.awaitHealthy()
 	d.session.DryRun = true
 	next := Request{Name: "prod", Release: rigtest.Release(t, "2")}

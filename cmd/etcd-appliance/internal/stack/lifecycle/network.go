@@ -19,6 +19,7 @@ type instanceType struct {
 	name, arch string
 	cpus, gib  float64
 	zones      []string // availability zones that offer it
+	isFree     bool     // the free plan has it
 
 	sustained, peak speed // of its connection to EBS; 0 if EC2 states none
 }
@@ -40,6 +41,7 @@ func (s *Session) instanceType(ctx context.Context, name string) (t instanceType
 		return t, fmt.Errorf("read the instance type: %w", errNoResult)
 	}
 	t = instanceType{name: name, arch: "amd64", cpus: float64(aws.ToInt32(info.VCpuInfo.DefaultVCpus)), gib: float64(aws.ToInt64(info.MemoryInfo.SizeInMiB)) / 1024}
+	t.isFree = aws.ToBool(info.FreeTierEligible)
 	if slices.Contains(info.ProcessorInfo.SupportedArchitectures, types.ArchitectureTypeArm64) {
 		t.arch = "arm64"
 	}
@@ -135,36 +137,69 @@ type egress int
 
 const (
 	noEgress egress = iota // perhaps through VPC endpoints or a proxy
+	blocked                // the same
 	public
 	private
 )
 
+// egressOf also applies VPC Block Public Access. Each of its modes blocks instances with public
+// addresses, and only the bidirectional one blocks a NAT gateway, which is in a public subnet
+// (https://docs.aws.amazon.com/vpc/latest/userguide/security-vpc-bpa-basics.html).
 func (n *network) egressOf(subnet *types.Subnet) egress {
-	var table []types.Route
+	letsNATOut := func(s types.Subnet) bool { return blockOf(&s) != types.BlockPublicAccessModeBlockBidirectional }
+	switch r := n.defaultRoute(subnet); {
+	case r == nil:
+		return noEgress
+	case r.NatGatewayId != nil && !slices.ContainsFunc(n.subnets, letsNATOut):
+		return blocked
+	case !strings.HasPrefix(aws.ToString(r.GatewayId), "igw-"):
+		return private
+	case !aws.ToBool(subnet.MapPublicIpOnLaunch): // an internet gateway serves only public addresses
+		return noEgress
+	case blockOf(subnet) != types.BlockPublicAccessModeOff:
+		return blocked
+	}
+	return public
+}
+
+func blockOf(subnet *types.Subnet) types.BlockPublicAccessMode {
+	if subnet.BlockPublicAccessStates == nil {
+		return types.BlockPublicAccessModeOff
+	}
+	return cmp.Or(subnet.BlockPublicAccessStates.InternetGatewayBlockMode, types.BlockPublicAccessModeOff)
+}
+
+const blockedText = "VPC Block Public Access keeps its instances from reaching AWS"
+
+// unblock is the hint for [blockedText].
+func (n *network) unblock() string {
+	return "run aws ec2 create-vpc-block-public-access-exclusion --vpc-id " + n.id +
+		" --internet-gateway-exclusion-mode allow-bidirectional, or name subnets that reach AWS with --subnets"
+}
+
+// defaultRoute returns nil if the subnet has none that works.
+func (n *network) defaultRoute(subnet *types.Subnet) *types.Route {
+	var routes []types.Route
 	for _, t := range n.routes {
 		for _, a := range t.Associations {
 			if aws.ToString(a.SubnetId) == aws.ToString(subnet.SubnetId) {
-				return egressBy(t.Routes, subnet)
+				return defaultIn(t.Routes)
 			}
 			if aws.ToBool(a.Main) {
-				table = t.Routes
+				routes = t.Routes
 			}
 		}
 	}
-	return egressBy(table, subnet)
+	return defaultIn(routes)
 }
 
-func egressBy(routes []types.Route, subnet *types.Subnet) egress {
-	for _, r := range routes {
-		switch {
-		case aws.ToString(r.DestinationCidrBlock) != "0.0.0.0/0" || r.State == types.RouteStateBlackhole:
-		case !strings.HasPrefix(aws.ToString(r.GatewayId), "igw-"):
-			return private
-		case aws.ToBool(subnet.MapPublicIpOnLaunch): // an internet gateway serves only public addresses
-			return public
+func defaultIn(routes []types.Route) *types.Route {
+	for i := range routes {
+		if r := &routes[i]; aws.ToString(r.DestinationCidrBlock) == "0.0.0.0/0" && r.State != types.RouteStateBlackhole {
+			return r
 		}
 	}
-	return noEgress
+	return nil
 }
 
 // objection returns why no instance can launch in a subnet, or an empty string.
@@ -185,6 +220,7 @@ func (n *network) pick(region string, t *instanceType) (picked []types.Subnet, e
 			cmp.Compare(aws.ToInt32(b.AvailableIpAddressCount), aws.ToInt32(a.AvailableIpAddressCount)), cmp.Compare(*a.SubnetId, *b.SubnetId))
 	})
 	var rejected []string
+	hint := "name another VPC with --vpc, or subnets with VPC endpoints with --subnets"
 	for _, subnet := range candidates {
 		why := objection(&subnet, t)
 		switch {
@@ -195,6 +231,9 @@ func (n *network) pick(region string, t *instanceType) (picked []types.Subnet, e
 			why = "it is full"
 		case n.egressOf(&subnet) == noEgress:
 			why = "its instances would have no route to AWS"
+		case n.egressOf(&subnet) == blocked:
+			why = blockedText
+			hint = n.unblock()
 		case len(picked) == 0 || *picked[len(picked)-1].AvailabilityZone != *subnet.AvailabilityZone:
 			picked = append(picked, subnet)
 		}
@@ -203,7 +242,7 @@ func (n *network) pick(region string, t *instanceType) (picked []types.Subnet, e
 		}
 	}
 	if len(picked) == 0 {
-		return nil, refuse("name another VPC with --vpc, or subnets with VPC endpoints with --subnets", "%s has no usable subnet%s", n.id, strings.Join(rejected, ""))
+		return nil, refuse(hint, "%s has no usable subnet%s", n.id, strings.Join(rejected, ""))
 	}
 	return picked, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -29,6 +30,11 @@ type Request struct {
 	Image    string   // an AMI, or latest
 	Force    bool     // the objections of checks are only warnings
 	Cancel   bool     // roll the update back that is in progress
+
+	From string    // the cluster of which create makes a copy
+	At   time.Time // of the copy's data; zero for the newest
+
+	isConfirmed bool // as a part of another command's plan
 }
 
 // OwnRelease is the release that is built from the source of this program.

@@ -20,7 +20,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
-	"github.com/etcd-appliance/etcd-appliance/states"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 // event is a line of progress, from the stack, the group or a daemon.
@@ -162,18 +162,25 @@ func (s *Session) failedLaunches(ctx context.Context, k *stack, since time.Time)
 	for _, a := range all {
 		at := aws.ToTime(a.StartTime).UTC()
 		overcomes := func(other astypes.Activity) bool {
-			return other.StatusCode != astypes.ScalingActivityStatusCodeFailed && aws.ToTime(other.StartTime).After(at)
+			return !isRefused(&other) && aws.ToTime(other.StartTime).After(at)
 		}
-		if a.StatusCode == astypes.ScalingActivityStatusCodeFailed {
+		if isRefused(&a) {
 			list = append(list, event{at: at, who: autoScaling, what: aws.ToString(a.StatusMessage), isFault: !slices.ContainsFunc(all, overcomes)})
 		}
 	}
 	return list
 }
 
-// totalLoss matches how a daemon says that a cluster has lost all instances. It cannot know that the
-// cluster was deleted on purpose, and that create is bringing it back.
-var totalLoss = regexp.MustCompile(`(` + string(states.AllLost) + `: )?TOTAL LOSS: [^:]*: `)
+// isRefused reports whether EC2 has ended a launch. It cancels one that it had accepted, as when the
+// key of a volume cannot be used. The cause of an abandoned hook is in the daemon's events.
+func isRefused(a *astypes.Activity) bool {
+	isCanceled := a.StatusCode == astypes.ScalingActivityStatusCodeCancelled //nolint:misspell // the SDK's name
+	return a.StatusCode == astypes.ScalingActivityStatusCodeFailed || isCanceled && !strings.Contains(aws.ToString(a.StatusMessage), "Lifecycle Action")
+}
+
+// volumeKey matches the reasons for which EC2 ends a launch if it cannot use the key of a volume
+// (https://docs.aws.amazon.com/autoscaling/ec2/userguide/ts-as-instancelaunchfailure.html).
+var volumeKey = regexp.MustCompile(`InvalidKMSKey|Client error on launch`)
 
 // daemonEvents ignores errors too: the log group does not exist before the first instance has booted.
 func (s *Session) daemonEvents(ctx context.Context, k *stack, since time.Time) []event {
@@ -190,15 +197,15 @@ func progressOf(sent []events.Event, isCreation bool) (list []event) {
 		isCleared := slices.ContainsFunc(sent[i:], func(later events.Event) bool { return later.Kind == events.Cleared && later.Report == e.Report })
 		failsLaunch := e.What == "the installation failed" || strings.HasPrefix(e.What, "abandon the launch") // see install.sh and states.CompleteHook
 		isFault := e.Kind == events.Raised && !isCleared || failsLaunch
+		if isCreation {
+			var isNews bool
+			if e, isNews = e.DuringCreation(); !isNews {
+				continue
+			}
+		}
 		text := e.Text()
 		if e.Kind == events.Cleared {
 			text = "cleared: " + text
-		}
-		if isCreation {
-			if e.What == events.OutageBeforeRestore || e.Kind == events.Cleared && e.Report == states.AllLost {
-				continue
-			}
-			text = totalLoss.ReplaceAllLiteralString(text, "an earlier cluster of this name has no instances left: ")
 		}
 		list = append(list, event{at: e.Time.UTC(), who: cmp.Or(e.Instance, "operator"), what: text, isFault: isFault, failsLaunch: failsLaunch})
 	}
@@ -226,7 +233,10 @@ func (p *progress) failure(hint string) error {
 	}
 	if len(faults) == 0 {
 		text += "\ncause: " + cmp.Or(aws.ToString(p.stack.StackStatusReason), "CloudFormation gives no reason")
-	} else if first := faults[0]; first.who == "Group" && strings.Contains(first.what, "signal") { // another text only loses this hint
+	} else if first := faults[0]; first.who == autoScaling && volumeKey.MatchString(first.what) {
+		hint = "the volumes' KMS key, from KmsKeyArn or the account's default, must be enabled and allow " + linkedRole +
+			": " + docs.Pages + "instance.md#the-data-volume ; " + hint
+	} else if first.who == "Group" && strings.Contains(first.what, "signal") { // another text only loses this hint
 		hint = "if no daemon has sent an event, check that the subnets reach AWS and that the image has the AWS CLI; etcd-appliance logs INSTANCE shows its console; " + hint
 	}
 	return cli.WithHint(errors.New(text), hint)

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -28,15 +29,17 @@ const inheritedTag = "etcd-appliance:inherited"
 
 // retained are the resources that outlive a stack. Each can be empty.
 type retained struct {
+	cluster           string
 	zone, bucket, key string   // ID, name, and ID or ARN
-	own               []string // the IDs of those that a stack of this name has created
+	own               []string // the IDs of those that a stack of this name, or its rekey, has created
 }
 
 func (k *stack) retained() retained {
 	p, made := k.parameters, k.resources
 	zone := idOf(made["Zone"])
 	r := retained{
-		zone: cmp.Or(p["HostedZoneId"], zone), bucket: cmp.Or(p["ArchiveBucket"], made["Bucket"]), key: cmp.Or(p["AuthorityKeyArn"], made["Authority"]),
+		cluster: k.cluster(),
+		zone:    cmp.Or(p["HostedZoneId"], zone), bucket: cmp.Or(p["ArchiveBucket"], made["Bucket"]), key: cmp.Or(p["AuthorityKeyArn"], made["Authority"]),
 		own: []string{zone, made["Bucket"], made["Authority"]},
 	}
 	if r.bucket == "none" {
@@ -86,6 +89,9 @@ func (s *Session) existing(ctx context.Context, r retained) (retained, error) {
 	r.key = ""
 	if key != nil && key.KeyState != kmstypes.KeyStatePendingDeletion {
 		r.key = aws.ToString(key.Arn)
+		if aws.ToString(key.Description) == cluster.RotatedKeyDescription(r.cluster) {
+			r.own = append(slices.Clone(r.own), idOf(r.key))
+		}
 	}
 	return r, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
@@ -127,7 +128,7 @@ func (s *Session) endProtection(ctx context.Context, k *stack) error {
 func (s *Session) rolledBack(ctx context.Context, tried parameters, p *progress) error {
 	k := p.stack
 	if k.StackStatus != types.StackStatusUpdateRollbackComplete {
-		return p.failure("fix the cause, and run etcd-appliance update --cancel --stack " + k.name)
+		return p.failure("fix the cause, and run etcd-appliance update --cancel")
 	}
 	if err := s.completeRollback(ctx, tried, k); err != nil {
 		return refuse(cli.HintOf(err), "%v\n%w", p.failure(""), err)
@@ -170,6 +171,8 @@ func (s *Session) cancelUpdate(ctx context.Context, name string) error {
 	if k.StackStatus == types.StackStatusUpdateInProgress || k.StackStatus == types.StackStatusUpdateRollbackFailed {
 		s.showAccount()
 		s.Show("Sets", "all parameters and the template of %s back to those before its last update", k.name)
+		s.Does(plan.Modify, "stack", k.name)
+		s.ReplacesInstances()
 		s.Show("Instances", "are replaced if the update has changed their settings. Unhealthy ones go first, and each new member joins before a healthy one leaves")
 		if yes, err := s.approves(ctx, k.parameters, s.Confirm, "Roll back "+k.name+"?"); !yes {
 			return err
@@ -209,7 +212,7 @@ func (u *update) undo(ctx context.Context, k *stack, cause error) error {
 	if err != nil {
 		return fmt.Errorf("%w\nand the update could not be undone: %w", cause, err)
 	}
-	return refuse("the stack has its earlier settings again; see etcd-appliance status --stack "+k.name, "the update was undone: %w", cause)
+	return refuse("the stack has its earlier settings again; see etcd-appliance status", "the update was undone: %w", cause)
 }
 
 // instancesIn returns the instances whose lifecycle state begins with a text.

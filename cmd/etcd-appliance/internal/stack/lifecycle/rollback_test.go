@@ -31,7 +31,7 @@ func TestCancel_RollsBackAndSeesTheCluster(t *testing.T) {
 	d.interruptedUpdate("InstanceType=m7i.large")
 	d.expect(d.typed("--cancel --instances=5"), "!takes no changes")
 	d.session.DryRun = true
-	d.expect(d.typed("--instances=5"), "!in progress.*update --cancel --stack prod")
+	d.expect(d.typed("--instances=5"), "!in progress.*update --cancel")
 	d.expect(d.delete(Deletion{Force: true}), "!in progress.*--cancel")
 	d.session.DryRun = false
 	d.session.Out = actAt{&d.out, "rollback in progress", func() { d.cloud.Stacks().FailRefresh("prod") }}

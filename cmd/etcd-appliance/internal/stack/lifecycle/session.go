@@ -131,9 +131,7 @@ func hasCode(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, api.ErrorCode())
 }
 
-func isDenied(err error) bool {
-	return hasCode(err, "AccessDenied", "AccessDeniedException", "UnauthorizedOperation", "ExpiredToken")
-}
+func isDenied(err error) bool { return cluster.IsDenied(err) }
 
 func refuse(hint, format string, args ...any) error {
 	return cli.WithHint(fmt.Errorf(format, args...), hint)

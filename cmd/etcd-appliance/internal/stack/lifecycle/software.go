@@ -80,19 +80,20 @@ func (w *software) String() string {
 	return fmt.Sprintf("for %s, with the SHA-256 checksum %s", w.arch, w.archive.SHA256)
 }
 
-// reuseRelease takes the release that a deleted cluster has left in the bucket, so that bringing it
-// back needs no Go. It takes none from a failed stack, where it may be the cause, or from
-// another template, whose settings and scripts may not fit it.
-func (c *creation) reuseRelease(ctx context.Context) error {
-	p, old := c.parameters, c.before.parameters
-	isUploaded := strings.HasPrefix(old["Source"], "s3://"+c.releases(old)+"/"+p["StackVersion"]+"/")
-	if !isUploaded || c.inherited.bucket+c.inherited.zone == "" { // the rest is purged too
+// reuseRelease takes the release of a deleted cluster or of a copy's original, so that neither needs
+// Go. It takes none from a failed stack, where it may be the cause, or from another template, whose
+// settings and scripts may not fit it.
+func (c *creation) reuseRelease(ctx context.Context, from *stack) error {
+	p, old := c.parameters, from.parameters
+	isUploaded := strings.HasPrefix(old["Source"], "s3://"+c.releases(old)+"/"+from.cluster()+"/")
+	isPurged := from == c.before && (c.inherited.bucket+c.inherited.zone == "" || from.cluster() != p["StackVersion"])
+	if !isUploaded || isPurged {
 		return nil
 	}
-	if was, err := c.wasComplete(ctx, c.before); !was {
+	if was, err := c.wasComplete(ctx, from); !was {
 		return err
 	}
-	text, err := c.templateOf(ctx, c.before)
+	text, err := c.templateOf(ctx, from)
 	if err != nil {
 		return err
 	}
@@ -104,11 +105,15 @@ func (c *creation) reuseRelease(ctx context.Context) error {
 		err = errors.New("its checksum has changed")
 	}
 	if err != nil {
-		c.warnings = append(c.warnings, "the former release is not reused: "+err.Error())
+		c.warnings = append(c.warnings, "the release of "+from.name+" is not reused: "+err.Error())
 		return ctx.Err()
 	}
-	w.isStored, c.software = true, w
-	p["Source"], p["SourceSha256"] = old["Source"], old["SourceSha256"]
+	c.software = w
+	if from == c.before { // a copy stores its own, which outlasts the original
+		w.isStored = true
+		p["Source"] = old["Source"]
+		p["SourceSha256"] = old["SourceSha256"]
+	}
 	return nil
 }
 

@@ -82,8 +82,10 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	}
 	u.describePlan()
 	s.showFindings(&u.findings)
-	if yes, err := s.approves(ctx, k.parameters, s.Confirm, "Update "+k.name+"?"); !yes {
-		return err
+	if !r.isConfirmed {
+		if yes, err := s.approves(ctx, k.parameters, s.Confirm, "Update "+k.name+"?"); !yes {
+			return err
+		}
 	}
 	return u.apply(ctx)
 }
@@ -113,7 +115,7 @@ func (s *Session) settled(ctx context.Context, r *Request) (k *stack, hasWaited 
 			return nil, true, err
 		}
 	}
-	cancel := "etcd-appliance update --cancel --stack " + k.name
+	cancel := "etcd-appliance update --cancel"
 	switch {
 	case k.isComplete():
 		return k, hasWaited, nil
@@ -214,7 +216,9 @@ func (u *update) takesNewImage() bool {
 
 // differences omits that the running image and its root device are pinned, and a new parameter
 // that does not apply to a running cluster.
-func (u *update) differences() []string {
+func (u *update) differences() []string { return differences(u.stack.parameters, u.shownParameters()) }
+
+func (u *update) shownParameters() parameters {
 	p := maps.Clone(u.parameters)
 	if p["Ami"] == "" || p["Ami"] == imageOf(u.stack.Parameters) {
 		delete(p, "Ami")
@@ -225,7 +229,7 @@ func (u *update) differences() []string {
 	if u.addsAuthentication() {
 		delete(p, "Authentication")
 	}
-	return differences(u.stack.parameters, p)
+	return p
 }
 
 // planSoftware checks that the release and the image fit the instance type.
@@ -318,6 +322,13 @@ func (u *update) describePlan() {
 	for _, line := range u.differences() {
 		u.Show("Sets", "%s", line)
 	}
+	shown := u.shownParameters()
+	for _, name := range shown.names() {
+		u.Sets("parameter", name, u.stack.parameters[name], shown[name])
+	}
+	if u.changed("SessionManager") && u.parameters["SessionManager"] == "on" {
+		u.Show("Note", "Session Manager can take 30 minutes to work, because its agent sleeps after it was denied access")
+	}
 	u.describeCapacity()
 	if !u.template.isStored {
 		u.Show("Sets", "the template of etcd-appliance %s, which undoes any edits", u.Version)
@@ -339,6 +350,10 @@ func (u *update) describePlan() {
 	for _, c := range u.changes.resources {
 		verb, what := describeChange(&c)
 		u.Show(verb, "%s", what)
+		u.Does(actions[verb], "resource", aws.ToString(c.LogicalResourceId))
+	}
+	if u.replacesInstances() {
+		u.ReplacesInstances()
 	}
 	u.Show("Instances", "%s", u.changes.effectOnInstances())
 }
@@ -379,7 +394,7 @@ func (u *update) isSuspect() bool {
 // verify waits until the cluster shows that the stack is updated or rolled back.
 func (u *update) verify(ctx context.Context, k *stack, result string) error {
 	if !k.isMonitored() {
-		u.say("The stack is %s. Check the cluster with etcd-appliance status --stack %s", result, k.name)
+		u.say("The stack is %s. Check the cluster with etcd-appliance status", result)
 		return nil
 	}
 	u.say("The stack is %s. Waiting for the cluster's status.", result)
@@ -388,7 +403,7 @@ func (u *update) verify(ctx context.Context, k *stack, result string) error {
 	case err != nil && !isObserved(err):
 		return err
 	case err != nil:
-		return cli.WithHint(fmt.Errorf("the stack is %s, but %w", result, err), "see etcd-appliance status --stack "+k.name)
+		return cli.WithHint(fmt.Errorf("the stack is %s, but %w", result, err), "see etcd-appliance status")
 	}
 	u.say("%s is %s and healthy.", k.name, result)
 	return nil

@@ -16,7 +16,7 @@ func TestUpdate_NamesTheApplicationsThatItLocksOut(t *testing.T) {
 		{User: "copied", NotAfter: valid}, {User: "retired", Client: "10.9.0.6"},
 	}
 	d.certificates.Store(&certificates)
-	d.must(d.create("ClientCidr2=10.9.0.0/16"))
+	d.expect(d.create("ClientCidr2=10.9.0.0/16"), "is ready")
 	d.awaitStatus(false) // some of them are due
 	d.session.DryRun = true
 	d.expect(d.update(set("RoleCertificates=off")), "!certificates expire: web at 10.0.1.5, peered at 10.9.0.5\n.*--force")

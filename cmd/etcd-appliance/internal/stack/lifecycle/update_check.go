@@ -36,7 +36,7 @@ func (u *update) checkReadable(context.Context) error {
 	if !u.isUnreadable || (!u.changesStack() && !u.dropsTag()) {
 		return nil
 	}
-	return u.object("check etcd-appliance status --stack "+u.stack.name+", and run the command again", "cannot read the status of %s: %v", u.stack.name, u.unseen)
+	return u.object("check etcd-appliance status, and run the command again", "cannot read the status of %s: %v", u.stack.name, u.unseen)
 }
 
 // changed reports whether any of these parameters gets another value.
@@ -181,6 +181,9 @@ func (u *update) checkKey(ctx context.Context) error {
 	if !u.changed("AuthorityKeyArn") || u.parameters["Tls"] == "off" || u.group.isEmpty() {
 		return nil
 	}
+	if u.parameters["AuthorityKeyArn"] == "" {
+		return refuse("to get a new key, run etcd-appliance rekey", "AuthorityKeyArn cannot be removed: the stack would create another CA key, which no member trusts")
+	}
 	overrides, err := u.overridesOf(ctx, u.stack, u.group)
 	used := cmp.Or(overrides["AuthorityKeyArn"], u.stack.retained().key)
 	if err != nil || used == "" || idOf(used) == idOf(u.parameters["AuthorityKeyArn"]) {
@@ -224,7 +227,7 @@ func (u *update) checkHealth(ctx context.Context) error {
 		return err
 	}
 	if !u.seen.IsWhole() && !u.makesRoom() {
-		return u.object("see etcd-appliance status --stack "+u.stack.name+", and repair the cluster first",
+		return u.object("see etcd-appliance status, and repair the cluster first",
 			"this replaces the instances of a cluster that is not healthy: %s", list(u.seen.Problems))
 	}
 	return nil
@@ -285,7 +288,7 @@ func (u *update) awaitPermission(ctx context.Context) error {
 }
 
 func (u *update) objectToLoss(err error) error {
-	return u.object("see etcd-appliance status --stack "+u.stack.name, "this replaces the instances, but %v", err)
+	return u.object("see etcd-appliance status", "this replaces the instances, but %v", err)
 }
 
 // makesRoom reports whether the update gives more space to a cluster that has a quorum and needs it.

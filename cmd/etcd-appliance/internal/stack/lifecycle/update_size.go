@@ -53,7 +53,7 @@ func (u *update) checkScaleIn(ctx context.Context, from int) error {
 		return fmt.Errorf("read whether %s is healthy enough to shrink: %w", u.stack.name, err)
 	}
 	if !v.IsWhole() {
-		return refuse("see etcd-appliance status --stack "+u.stack.name, "only a healthy cluster can shrink safely: %s", list(v.Problems))
+		return refuse("see etcd-appliance status", "only a healthy cluster can shrink safely: %s", list(v.Problems))
 	}
 	return nil
 }

@@ -261,3 +261,11 @@ func TestInterruption_BeforeAnyChangeSaysThatNothingContinues(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdate_RefusesToRemoveTheKey(t *testing.T) {
+	d := newDesk(t)
+	d.running()
+	d.must(d.delete(Deletion{}))
+	d.expect(d.create(), "is ready") // with the key as a parameter
+	d.expect(d.update(set("AuthorityKeyArn=")), "!cannot be removed.*rekey")
+}

@@ -254,7 +254,7 @@ func (v Values) policy(when func(condition, statements string) string) string {
 	fields["Peers"] = when("SpansRegions", v.peers())
 	fields["Archive"] = when("HasArchive", v.archive())
 	fields["Alarm"] = when("Monitor", render("iam-alarm.json", fields))
-	fields["Restore"] = when("Restores", v.restore())
+	fields["Restore"] = when("ReadsSource", v.restore())
 	fields["ReadSource"], fields["Logs"] = when("SourceInS3", render("iam-source.json", fields)), when("Monitor", render("iam-logs.json", fields))
 	if fields["Signal"], fields["Login"] = when("Wait", render("iam-signal.json", fields)), ""; v.Login {
 		fields["Login"] = when("Login", render("iam-login.json", nil))

@@ -77,8 +77,8 @@ func (c *Certificate) Warning(now time.Time, cluster string, trust states.Trust)
 		renew = fmt.Sprintf("%son %s, run systemctl restart %s, or read the log of its sidecar; if that host has several, systemctl list-timers --all %s names their units",
 			cause, c.Client, cli.Quote(unit), cli.Quote(unit+"*"))
 	}
-	return fmt.Sprintf("the newest certificate of the user %s %s: %s; if it is no longer used, run etcd-appliance dismiss %s --stack %s",
-		user, state, renew, user, cli.Quote(cluster))
+	return fmt.Sprintf("the newest certificate of the user %s %s: %s; if it is no longer used, run etcd-appliance dismiss %s %s",
+		user, state, renew, cli.Quote(cluster), user)
 }
 
 // Unit returns the name of the systemd service and timer that renew a host's first certificate with

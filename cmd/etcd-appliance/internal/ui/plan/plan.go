@@ -8,24 +8,59 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
 // Line is one statement of a plan.
 type Line = operation.Line
 
-// Plan is what a command has shown before it changes something.
+// Plan is what a command would change, or has changed.
 type Plan struct {
-	// The command that would run.
+	// The command.
 	Command string `json:"command"`
 	Target
-	// Always true.
+	// False if the command has acted, as it does with `--yes`.
 	DryRun bool `json:"dry_run"`
-	// Whether the command would change anything.
+	// Whether the command would change anything, or has. After an error, it may have.
 	Changes bool `json:"changes"`
+	// What it changes.
+	Diff []Change `json:"diff"`
+	// Whether it replaces instances, or may.
+	ReplacesInstances bool `json:"replaces_instances"`
+	// What a script may need next, such as `endpoint` or `cert_file`, by name.
+	Outputs map[string]string `json:"outputs,omitempty"`
 	Data
-	// The lines of the plan.
+	// The plan as it is shown to people.
 	Lines []Line `json:"plan"`
+	// Why the command has failed.
+	Error *cli.Failure `json:"error,omitempty"`
 }
+
+// Change is one thing that a command changes.
+type Change struct {
+	// `add`, `modify`, `replace` or `remove`.
+	Action Action `json:"action"`
+	// What it is: `stack`, `parameter`, `resource`, `instance`, `version`, `encryption`, `ca_key`, `user`, `grant`,
+	// `iam_role`, `authentication`, `lock` or `kept_data`.
+	Kind string `json:"kind"`
+	// Its name, such as that of the parameter, or the prefix of a grant.
+	Name string `json:"name"`
+	// Its value before.
+	From string `json:"from,omitempty"`
+	// Its value afterwards.
+	To string `json:"to,omitempty"`
+}
+
+// Action is what happens to a thing.
+type Action string
+
+// The actions.
+const (
+	Add     Action = "add"
+	Modify  Action = "modify"
+	Replace Action = "replace"
+	Remove  Action = "remove"
+)
 
 // Target is the cluster that a plan changes. An empty field is unknown.
 type Target struct {
@@ -49,7 +84,7 @@ func (t Target) String() string {
 
 // Data says which data a restore, recovery or revert brings back.
 type Data struct {
-	// The revision that a restore, `recover` or `revert` returns to, if it is known.
+	// The revision that a restore, `recover` or `revert` returns to, or that a copy starts with, if it is known.
 	Revision int64 `json:"revision,omitempty"`
 	// The time of that revision, if it is known.
 	Time time.Time `json:"time,omitzero"`
@@ -63,23 +98,23 @@ type Data struct {
 	Unreachable []string `json:"unreachable,omitempty"`
 	// True if the plan has a warning that --yes does not confirm.
 	NeedsPerson bool `json:"needs_confirmation,omitempty"`
-	// What `revert` would do.
+	// What `revert` does.
 	Keys *Keys `json:"keys,omitempty"`
 }
 
 // Keys counts what a revert does.
 type Keys struct {
-	// The number of keys that it would restore.
+	// The number of keys that it restores.
 	Restore int `json:"restore"`
-	// The number of keys that it would delete.
+	// The number of keys that it deletes.
 	Delete int `json:"delete"`
-	// The number of keys that it would skip.
+	// The number of keys that it skips.
 	Skip int `json:"skip"`
 	// The value for --keep-after that applies this plan.
 	KeepAfter int64 `json:"keep_after"`
-	// The number of keys that it would not revert, because they were changed again after the end.
+	// The number of keys that it does not revert, because they were changed again after the end.
 	ChangedAgain int `json:"changed_again,omitempty"`
-	// The number of later values that it would overwrite or delete. If there are any, --yes needs
+	// The number of later values that it overwrites or deletes. If there are any, --yes needs
 	// --until or --keep-after.
 	Later int `json:"later,omitempty"`
 }

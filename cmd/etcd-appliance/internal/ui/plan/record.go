@@ -3,6 +3,8 @@ package plan
 import (
 	"bytes"
 	"encoding/json"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
 // Variable makes a command on an instance send its plan and its questions as records, which the
@@ -15,7 +17,13 @@ const Variable = "relay_records"
 type Record struct {
 	Line    *Line `json:"line,omitempty"`
 	Data    *Data `json:"data,omitempty"`
-	Changes bool  `json:"changes,omitempty"` // a dry run has come to a change
+	Changes bool  `json:"changes,omitempty"` // the command has come to a change
+
+	Change            *Change           `json:"change,omitempty"`
+	ReplacesInstances bool              `json:"replaces_instances,omitempty"`
+	Outputs           map[string]string `json:"outputs,omitempty"`
+	Error             *cli.Failure      `json:"error,omitempty"`
+	Unchanged         bool              `json:"unchanged,omitempty"` // the command has acted, and changed nothing
 	// Question awaits an answer. [PromptEnd] follows its record, and shows that it is complete. The
 	// line break follows the answer.
 	Question string `json:"question,omitempty"`

@@ -11,7 +11,7 @@ Metadata:
       - Label: {default: Network}
         Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, ClientSecurityGroup, Tls, Authentication, AuthorityKeyArn, OperatorRole, RoleCertificates, LoadBalancer]
       - Label: {default: Archive}
-        Parameters: [ArchiveBucket, RestoreFrom]
+        Parameters: [ArchiveBucket, RestoreFrom, RestoreFromAccess]
       - Label: {default: Alarms and logs}
         Parameters: [AlarmEmail, AlarmTopic, CloudWatch, MetricsCidr, WaitForCluster]
       - Label: {default: Restricted accounts}
@@ -209,8 +209,16 @@ Parameters:
   RestoreFrom:
     Type: String
     Default: ""
-    AllowedPattern: "(none|s3://[a-z0-9][a-z0-9.-]{2,62}/[A-Za-z0-9._-]+/?)?"
+    AllowedPattern: "(none|s3://[a-z0-9][a-z0-9.-]{2,62}/[A-Za-z0-9._-]+(/|/[?]copy=[0-9a-f]{16}:[0-9]+)?)?"
     Description: Archive from which a new cluster gets its data, such as s3://backups/prod. With none it starts empty, even if its own archive has data
+    # `create --from` appends `/?copy=CLUSTER-ID:REVISION`, which restores that revision without
+    # users and roles.
+  RestoreFromAccess:
+    Type: String
+    Default: "on"
+    AllowedValues: ["on", "off"]
+    Description: Let the instances read RestoreFrom. Turn it off once the cluster runs
+    # `create` does that for you. It replaces no instance.
   Join:
     Type: String
     Default: ""
@@ -224,7 +232,7 @@ Parameters:
   AlarmEmail:
     Type: String
     Default: ""
-    AllowedPattern: "([^@ ]+@[^@ ]+)?"
+    AllowedPattern: "([^@ ,;<>]+@[^@ ,;<>]+)?"
     Description: Email address that receives the alarms, after you confirm the subscription
   AlarmTopic:
     Type: String
@@ -245,7 +253,7 @@ Parameters:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
-    Description: Complete the stack's creation only when the cluster serves clients and is archived. After a timeout, run etcd-appliance events --stack NAME
+    Description: Complete the stack's creation only when the cluster serves clients and is archived. After a timeout, run etcd-appliance events NAME
     # The timeout is 30 minutes, or 12 hours with an existing archive. A stack with `Join` or
     # several regions never waits, so its alarms can fire in the first minutes. Even without this
     # wait, CloudFormation waits for instances that the launching hook holds. To keep those, use its
@@ -343,6 +351,7 @@ Conditions:
   MakeBucket: !Equals [!Ref ArchiveBucket, ""]
   HasArchive: !Not [!Equals [!Ref ArchiveBucket, none]]
   Restores: !Not [!Or [!Equals [!Ref RestoreFrom, ""], !Equals [!Ref RestoreFrom, none]]]
+  ReadsSource: !And [{Condition: Restores}, !Equals [!Ref RestoreFromAccess, "on"]]
   StartsEmpty: !And [!Not [{Condition: Restores}], !Or [{Condition: MakeBucket}, !Not [{Condition: HasArchive}]]]
   Joins: !Not [!Equals [!Ref Join, ""]]
   HasOperator: !Not [!Equals [!Ref OperatorRole, ""]]

@@ -297,7 +297,7 @@ variable "wait_for_cluster" {
   type        = bool
   default     = true
   nullable    = false
-  description = "Complete the first apply only when the cluster serves clients and is archived. After a timeout, run etcd-appliance events --stack NAME"
+  description = "Complete the first apply only when the cluster serves clients and is archived. After a timeout, run etcd-appliance events NAME"
 }
 
 variable "settings" {

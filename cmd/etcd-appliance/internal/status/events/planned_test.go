@@ -1,0 +1,34 @@
+package events
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestWithCreations_KeepsOnlyRealLosses(t *testing.T) {
+	begun := time.Date(2027, 1, 5, 10, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		commands []string
+		after    time.Duration
+		isLoss   bool
+	}{
+		"during create":            {[]string{"started: create --yes"}, 5 * time.Minute, false},
+		"after Ctrl-C":             {[]string{"started: create", "interrupted: create (AWS continues)"}, 5 * time.Minute, false},
+		"after create":             {[]string{"started: create", "ended: create"}, 5 * time.Minute, true},
+		"long after a killed one":  {[]string{"started: create"}, 2 * time.Hour, true},
+		"during any other command": {[]string{"started: update"}, 5 * time.Minute, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var all []Event
+			for _, what := range c.commands {
+				all = append(all, Event{Time: begun, Kind: Command, What: what})
+			}
+			all = append(all, Event{Time: begun.Add(c.after), Kind: Cluster, What: "starts a new cluster", Why: "TOTAL LOSS: all instances are gone: restoring"})
+			last := WithCreations(all)[len(all)-1]
+			if got := strings.Contains(last.Text(), "TOTAL LOSS"); got != c.isLoss {
+				t.Errorf("the event is %q, want a total loss: %t", last.Text(), c.isLoss)
+			}
+		})
+	}
+}
