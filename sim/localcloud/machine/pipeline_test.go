@@ -123,11 +123,7 @@ func (u user) addsPassword(t *testing.T) {
 
 func (u user) inspectsCopy(t *testing.T) {
 	u.types(t, "", 0, "\nroot\n$", "etcdctl staging user list")
-	for _, listing := range []string{"user list", "role list"} {
-		if out := u.types(t, "", 0, "root", "etcdctl staging "+listing); strings.Contains(out, "app\n") || strings.Contains(out, "legacy") {
-			t.Errorf("%s shows the original's access", listing)
-		}
-	}
+	u.types(t, "", 0, "Manager\n_etcd-appliance/imported\n$", "etcdctl staging role list") // the copy's own leader has added it
 	u.types(t, "", 0, "Authentication Status: true", "etcdctl staging auth status")
 	u.types(t, "", 0, "The user app may read and write", "admit staging app --prefix /app/ --dir staging")
 	if policy := cloud.Stacks().PolicyOf("staging"); strings.Contains(policy, "prod-bucket") {
