@@ -32,6 +32,7 @@ export GOLANGCI_LINT_CACHE := $(CURDIR)/.cache/golangci-lint
 -include .cache/tools.mk
 
 VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
+STAMP := github.com/etcd-appliance/etcd-appliance/docs.stamped
 DAEMON  := bin/etcd-appliance
 DEV     := bin/dev
 # The trace of gRPC uses reflection, for which the linker keeps more: 10 MB of the program, and 7 MB of its memory.
@@ -86,7 +87,7 @@ help-all: ## list all targets
 .PHONY: build
 build: ## build the daemon into bin/etcd-appliance
 	$(call say,build $(DAEMON) $(VERSION))
-	go build $(TAGS) -ldflags '-s -w -X main.version=$(VERSION)' -o $(DAEMON) ./cmd/etcd-appliance
+	go build $(TAGS) -ldflags '-s -w -X $(STAMP)=$(VERSION)' -o $(DAEMON) ./cmd/etcd-appliance
 
 .PHONY: dev
 dev: ## build the simulator, the demo and the benchmark into bin/dev
@@ -185,7 +186,7 @@ released: .cache/released/$(PREVIOUS)/etcd-appliance ## build the daemon of the 
 	$(call say,build release $*)
 	@git cat-file -e '$*^{commit}' || { echo 'this clone lacks release $*: run git fetch --unshallow --tags' >&2; exit 1; }
 	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive '$*' | tar -x -C $(@D)/source
-	go build -C $(@D)/source $(TAGS) -ldflags '-s -w -X main.version=$*' -o ../etcd-appliance ./cmd/etcd-appliance
+	go build -C $(@D)/source $(TAGS) -ldflags '-s -w -X main.version=$* -X $(STAMP)=$*' -o ../etcd-appliance ./cmd/etcd-appliance
 	@rm -rf $(@D)/source
 
 .PHONY: image

@@ -6,11 +6,17 @@ import (
 	"strings"
 )
 
-// Pages is the address of the manual, for readers without a checkout.
-const Pages = "https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/"
+const (
+	repository = "https://github.com/etcd-appliance/etcd-appliance/blob/"
+	newest     = repository + "main/docs/"
+)
 
-// Reports is the address of the page about all reports.
-const Reports = Pages + "reports.md"
+// Pages is the address of this version's manual, for readers without a checkout.
+var Pages = repository + refOf(Version) + "/docs/"
+
+// Reports is the address of the newest runbook. Alarms and alerts outlive the program that has printed
+// them, so they link to it, and its headings never change.
+const Reports = newest + "reports.md"
 
 //go:embed reports.md
 var reports string

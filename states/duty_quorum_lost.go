@@ -121,8 +121,8 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 		return "quorum lost: no member answers, and the data of this instance cannot be read, so no automatic recovery; " +
 			"if no member can be started, run etcd-appliance restore --cluster", Remedy{RestoreLatest, t.Self.ID}
 	case t.isMigrating():
-		return "quorum lost during a migration, so no automatic recovery: start the failed members; if they are lost, keep either the old machines or the group: " +
-			"https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/migrate.md#if-the-quorum-is-lost", Remedy{Action: CheckOthers}
+		return "quorum lost during a migration, so no automatic recovery: start the failed members; if they are lost, keep either the old machines or the group, " +
+			"as the runbook says", Remedy{Action: CheckOthers}
 	case next.willAct:
 		return terminatedText + who + "; " + next.text, remedy
 	case t.quorumTerminated():

@@ -251,7 +251,7 @@ func (m *Migrate) removeExternal(ctx context.Context, confirmed []states.Member)
 	return removal(removed, err)
 }
 
-const afterMigration = `The migration is finished. Next:
+var afterMigration = `The migration is finished. Next:
   1. Disable etcd on the old machines. Keep their disks until the group has a verified backup.
   2. Give the clients certificates of the group's CA, and restart those that read them only once.
   3. Only then remove the setting --join, after which the old certificates stop working.

@@ -61,7 +61,7 @@ func TestBench_RejectsWhatItCannotDoBeforeItMeasures(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--only nothing":                "give one of writes, cluster, loss, upgrade, archive",
 		"--only archive --write x.md":   "--only measures a part",
-		"--write ../../docs/archive.md": "no place for the table",
+		"--write ../../docs/backups.md": "no place for the table",
 	} {
 		var stderr strings.Builder
 		if code := run(t.Context(), append([]string{"bench"}, strings.Fields(flags)...), &stderr, &stderr); code == 0 || !strings.Contains(stderr.String(), want) {

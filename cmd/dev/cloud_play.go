@@ -70,7 +70,7 @@ func etcdCommands(ctx context.Context, r *rig.Rig) (lines []string, err error) {
 	return append(lines, "export ETCDCTL_ENDPOINTS="+clientURLs(r.Latest()), etcdctl(r)+" endpoint status -w table", etcdctl(r)+" put hello world"), nil
 }
 
-// roleCommands returns what docs/identity.md says. The cloud takes the key ROLE@SESSION for credentials of that role.
+// roleCommands returns what docs/clients.md says. The cloud takes the key ROLE@SESSION for credentials of that role.
 func roleCommands(r *rig.Rig, on *clusterview.Instance) []string {
 	daemon, key := r.Options().Daemon, " --authority-key "+rig.AuthorityKey
 	return []string{

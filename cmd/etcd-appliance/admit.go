@@ -197,7 +197,7 @@ func (f *admitFlags) confirm(ctx context.Context, c *command.Call, check func(*a
 	switch {
 	case grants.Obstacle != "":
 		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
-			"omit --enforce, and see "+docs.Pages+"identity.md#enable-authentication")
+			"omit --enforce, and see "+docs.Pages+"clients.md#enable-authentication")
 	case enables || grants.NeedsConfirmation():
 		return settings, f.prompt(ctx, c, &grants, settings.ClientPort)
 	case isUnchanged && !c.DryRun:

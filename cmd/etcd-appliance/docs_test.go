@@ -26,9 +26,9 @@ func TestDocs_CommandsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	integrations, _ := filepath.Glob("../../docs/integrations/*.md") // the pattern is not malformed
+	rules := []string{"../../docs/dev/commands.md", "../../docs/dev/data.md", "../../docs/dev/group.md", "../../docs/dev/recovery.md"}
 	found := 0
-	for _, page := range slices.Concat(pages, integrations, []string{"../../README.md", "../../CHANGELOG.md"}) {
+	for _, page := range slices.Concat(pages, rules, []string{"../../README.md", "../../CHANGELOG.md"}) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -25,7 +25,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
-const drillElsewhere = "the drill needs a machine in the VPC that is not a member; run it there with --stack, or create one with etcd-appliance template drill-host: " + docs.Pages + "drill.md"
+var drillElsewhere = "the drill needs a machine in the VPC that is not a member; run it there with --stack, or create one with etcd-appliance template drill-host: " + docs.Pages + "guarantees.md#run-a-failure-drill"
 
 func newDrillCommand() *cobra.Command {
 	var o drill.Options
@@ -40,7 +40,7 @@ checks that no acknowledged write is lost.
 The cluster needs 3 or 5 healthy members and an archive. The drill must run on a
 machine in the VPC that is not a member. Create one with template drill-host.
 From outside the VPC, the command then runs there through Systems Manager:
-` + docs.Pages + `drill.md
+` + docs.Pages + `guarantees.md#run-a-failure-drill
 
 The command shows its steps and prompts for confirmation. It stops at the first
 failure, and ends with a summary that has no account details, so you can share

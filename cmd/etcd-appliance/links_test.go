@@ -41,7 +41,7 @@ func TestAnchor_MatchesGitHub(t *testing.T) {
 			t.Errorf("%q: %q, want %q", heading, got, want)
 		}
 	}
-	if err := follow(t, filepath.Join(root, "README.md"), "docs/dev/states.md#no-such-heading"); err == nil {
+	if err := follow(t, filepath.Join(root, "README.md"), "docs/dev/states.md"+"#no-such-heading"); err == nil {
 		t.Error("no error for a link to a missing heading")
 	}
 	if err := follow(t, filepath.Join(root, "README.md"), "docs/no-such-page.md"); err == nil {
@@ -113,8 +113,7 @@ func follow(t *testing.T, page, link string) error {
 	for _, m := range headings.FindAllStringSubmatch(text(t, target), -1) {
 		anchors = append(anchors, anchor(m[1]))
 	}
-	// A link of a released program to a section that has moved leads to the link to that section.
-	if !slices.Contains(anchors, fragment) && !strings.Contains(text(t, target), `<a id="`+fragment+`"></a>`) {
+	if !slices.Contains(anchors, fragment) {
 		return fmt.Errorf("%s has no heading %q", target, fragment)
 	}
 	return nil

@@ -34,7 +34,7 @@ are any, --yes also needs --force. During an attack, run it immediately,
 although it locks out your clients until they renew.
 
 The new key gets the policy of the old one. To use a key of your own instead,
-add --new-key: ` + docs.Pages + `ca-key.md#rotate-the-key
+add --new-key: ` + docs.Pages + `security.md#rotate-the-key
 
 If you interrupt it, run it again to resume, or with --cancel before the first
 member has restarted.`,

@@ -20,7 +20,7 @@ func newSecureCommand() *cobra.Command {
 		Long: `Enable TLS on an unencrypted cluster, without downtime. A cluster made with
 create has TLS by default. You need etcd 3.5 or later, 3 or 5 members, and a KMS
 key to use as the CA key:
-` + docs.Pages + `ca-key.md#create-the-key
+` + docs.Pages + `security.md#create-the-key
 
 It takes three steps:
   1. Run the command with --authority-key. Each member restarts twice, one at a

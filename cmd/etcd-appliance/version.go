@@ -4,26 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
-
-// version is what this binary calls itself. The build stamps it with -ldflags '-X main.version=…'; go install stores it in the binary.
-var version = "dev"
-
-func init() {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		version = versionOf(version, info)
-	}
-}
-
-func versionOf(stamped string, info *debug.BuildInfo) string {
-	if stored := info.Main.Version; stamped == "dev" && stored != "" && stored != "(devel)" {
-		return stored
-	}
-	return stamped
-}
 
 func newVersionCommand() *cobra.Command {
 	var asJSON bool
@@ -35,9 +20,9 @@ built for.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if asJSON {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(build{version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH})
+				return json.NewEncoder(cmd.OutOrStdout()).Encode(build{docs.Version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH})
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "etcd-appliance %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "etcd-appliance %s (%s, %s/%s)\n", docs.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return err
 		},
 	}

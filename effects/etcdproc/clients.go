@@ -30,5 +30,5 @@ func (s *Supervisor) ResetClients(pid int, spared []netip.Addr) error {
 }
 
 func explainShed(err error) error {
-	return fmt.Errorf("%w; see "+docs.Pages+"instance.md#permission-to-disconnect-clients", err)
+	return fmt.Errorf("%w; see "+docs.Pages+"install.md#permission-to-disconnect-clients", err)
 }

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"errors"
 	"os"
 	"regexp"
 	"strings"
@@ -11,22 +10,21 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
 )
 
-// guaranteesPage returns the page and its details, without their links.
+// guaranteesPage returns the page without its links.
 func guaranteesPage(t *testing.T) string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/guarantees.md")
-	details, detailsErr := os.ReadFile("../../docs/failures.md")
-	if err := errors.Join(err, detailsErr); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
-	return regexp.MustCompile(`\[([^]]*)]\([^)]*\)`).ReplaceAllString(string(page)+string(details), "$1")
+	return regexp.MustCompile(`\[([^]]*)]\([^)]*\)`).ReplaceAllString(string(page), "$1")
 }
 
 func TestExceptions_AreStatedInTheGuarantees(t *testing.T) {
 	page := strings.Join(strings.Fields(guaranteesPage(t)), " ")
 	for _, e := range allExcuses {
 		if !strings.Contains(page, e.stated) {
-			t.Errorf("docs/guarantees.md and failures.md lack %q, which permits %s", e.stated, e)
+			t.Errorf("docs/guarantees.md lacks %q, which permits %s", e.stated, e)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (w *World) RunUntilApplied(n *Node, o *Order) error {
 	return e.Err
 }
 
-// StartEmpty follows docs/starting-over.md#start-an-empty-cluster.
+// StartEmpty follows docs/recovery.md#start-an-empty-cluster.
 func (w *World) StartEmpty() {
 	w.Trace.Say("", "the operator deletes the claim and the address record")
 	w.startOver(states.RestoreNothing, "A", "TXT")

@@ -38,7 +38,7 @@ func TestDocs_CommandsWork(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*hang) // a dozen pages share it, and each call of aws starts Python
 	defer cancel()
 	o := defaultStack(t)
-	o.EtcdVersion = "3.6" // until docs/versions.md
+	o.EtcdVersion = "3.6" // until docs/upgrading.md
 	r, v := rigtest.Start(ctx, t, o, 3)
 	ran := map[string]bool{} // several pages begin with the same command
 	for _, page := range userPages(t) {
@@ -69,15 +69,15 @@ func TestDocs_CommandsWork(t *testing.T) {
 	}
 }
 
-// connectsEtcdctl returns the command of docs/remote.md that connects a plain etcdctl.
+// connectsEtcdctl returns the command of docs/scripts.md that connects a plain etcdctl.
 func connectsEtcdctl(t *testing.T) string {
 	t.Helper()
-	for _, c := range commandsOf(t, filepath.Join(checkout, "docs", "remote.md")) {
+	for _, c := range commandsOf(t, filepath.Join(checkout, "docs", "scripts.md")) {
 		if strings.Contains(c.text, "--user root --days 1") {
 			return c.text
 		}
 	}
-	t.Fatal("docs/remote.md does not connect etcdctl")
+	t.Fatal("docs/scripts.md does not connect etcdctl")
 	return ""
 }
 
@@ -115,7 +115,7 @@ func templateRole(t *testing.T) func(awsfake.Call) awsfake.Fault {
 // TestDocs_RestoresFile restores a snapshot on an encrypted cluster: first over the running one, then after a total loss.
 func TestDocs_RestoresFile(t *testing.T) {
 	t.Parallel()
-	servers, steps := docsServers(t), stepsFor(t, "restoring.md", 1)
+	servers, steps := docsServers(t), stepsFor(t, "backups.md", 1)
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
 	r, first := rigtest.Start(ctx, t, rig.Options{
@@ -170,7 +170,7 @@ func TestDocs_RestoresFile(t *testing.T) {
 // count as members of the second.
 func TestDocs_RestoresTwice(t *testing.T) {
 	t.Parallel()
-	servers, steps := docsServers(t), stepsFor(t, "without-archive.md", 2)
+	servers, steps := docsServers(t), stepsFor(t, "install.md", 2)
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
 	r := rigtest.Open(ctx, t, rig.Options{

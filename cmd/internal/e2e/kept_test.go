@@ -118,7 +118,7 @@ func TestKept_LastCopyIsKeptAndReported(t *testing.T) {
 
 	name := keptReport(ctx, t, last, func(text string) bool { return strings.Contains(text, "has changes of 20 keys") })
 	m := openMachine(ctx, t, r, last, o.EtcdDir)
-	steps := stepsFor(t, "kept-data.md", 2)
+	steps := stepsFor(t, "recovery.md", 2)
 	said := m.run(strings.ReplaceAll(steps[0], "NAME", name))
 	t.Log(said)
 	for n := 10; n < 30; n++ {

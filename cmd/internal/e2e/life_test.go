@@ -117,7 +117,7 @@ func form(ctx context.Context, t *testing.T) *life {
 	o := defaultStack(t)
 	o.EtcdVersion, o.Look = "3.6", 250*time.Millisecond
 	o.Args = []string{"--dns-ttl=" + lifeTTL.String(), "--dns-propagation=" + lifePropagation.String(), certificatePort}
-	o.EtcdArgs = regexp.MustCompile(`--etcd-arg=(\S+)`).FindStringSubmatch(readPage(t, "integrations/kubernetes.md"))[1:] // what Kubernetes wants
+	o.EtcdArgs = regexp.MustCompile(`--etcd-arg=(\S+)`).FindStringSubmatch(readPage(t, "kubernetes.md"))[1:] // what Kubernetes wants
 	needsRoot(t, "kube-apiserver", "kube-controller-manager", "openssl", "node")
 	examples := buildExamples(t)
 	r := rigtest.Open(ctx, t, o)
@@ -127,7 +127,7 @@ func form(ctx context.Context, t *testing.T) *life {
 	l.createNextKey()
 	l.must(r.Launch(ctx, l.size))
 	l.cluster = l.settled().ClusterIDs()[0]
-	admit := stepsFor(t, "identity.md", 1)[0]
+	admit := stepsFor(t, "clients.md", 1)[0]
 	for range 2 { // it is safe to repeat
 		const want = "may read and write /app/, and no other keys"
 		if out := l.run(admit); !strings.Contains(out, want) {
@@ -206,10 +206,10 @@ func (l *life) upgrade() {
 	neverHalted(l.t, l.Rig)
 }
 
-// rekey follows "Rotate the key" in docs/ca-key.md.
+// rekey follows "Rotate the key" in docs/security.md#the-ca-key.
 func (l *life) rekey() {
 	defer l.stopsInOrder()()
-	steps, m := stepsFor(l.t, "ca-key.md", 2), l.login(l.Latest().InService()[0])
+	steps, m := stepsFor(l.t, "security.md", 2), l.login(l.Latest().InService()[0])
 	old, err := l.ClientTLS(l.ctx, "root")
 	l.must(err)
 	m.run("export ROLE=operator key=" + l.nextKey) // the page asks for credentials that may set tags
@@ -238,7 +238,7 @@ func (l *life) rekey() {
 	l.must(oneDownAtATime(l.Decisions()))
 }
 
-// revert follows "Revert keys" in docs/restoring.md, for the keys that were written first and for a
+// revert follows "Choose the time and the keys" in docs/backups.md, for the keys that were written first and for a
 // namespace of Kubernetes.
 func (l *life) revert() {
 	l.defineWidgets()
@@ -253,23 +253,24 @@ func (l *life) revert() {
 	l.must(l.Archived(l.ctx))
 
 	m := l.login(l.Latest().InService()[0])
-	block := exampleTime.ReplaceAllString(blocksOf(readPage(l.t, "restoring.md"))[0], at)
+	blocks := blocksOf(readPage(l.t, "backups.md"))
+	block := exampleTime.ReplaceAllString(blocks[slices.IndexFunc(blocks, func(b string) bool { return strings.Contains(b, "--until now --yes") })], at)
 	m.run(strings.ReplaceAll(block, "/app/", prefix))
 	if stray := l.run("etcdctl get " + prefix + "-stray"); stray != "" {
 		l.t.Errorf("a key that was created after %s is left: %s", at, stray)
 	}
 
 	stopControllers()
-	l.t.Log(m.run(exampleTime.ReplaceAllString(stepsFor(l.t, "integrations/kubernetes.md", 1)[0], at)))
+	l.t.Log(m.run(exampleTime.ReplaceAllString(stepsFor(l.t, "kubernetes.md", 1)[0], at)))
 	defer l.startControllers()()
 	shop.awaitGarbageCollector()
 	shop.isBack()
 	l.must(other.isGone())
 }
 
-// restore follows "Restore the cluster" in docs/restoring.md: it goes back to a moment, and undoes that.
+// restore follows "Restore the cluster" in docs/backups.md: it goes back to a moment, and undoes that.
 func (l *life) restore() {
-	steps, m, old := stepsFor(l.t, "restoring.md", 2), l.login(l.Latest().InService()[0]), l.cluster
+	steps, m, old := append(stepsFor(l.t, "dev/data.md", 1), stepsFor(l.t, "backups.md", 1)...), l.login(l.Latest().InService()[0]), l.cluster
 	restores := regexp.MustCompile(`Restore +revision (\d+)`)
 	at, before := l.moment()
 	after := l.ledger.newest()
@@ -282,14 +283,14 @@ func (l *life) restore() {
 	l.replaced(m.run(strings.Replace(steps[1], "58bb4e6c5069249f", fmt.Sprintf("%016x", old), 1)), restores, after)
 }
 
-// recover follows "Recover by hand" in docs/lost-instances.md, on a follower.
+// recover follows "Recover by hand" in docs/recovery.md, on a follower.
 func (l *life) recover() {
 	survivor, _ := l.Latest().Follower()
 	m, before := l.login(survivor), l.ledger.newest()
 	l.must(l.Archived(l.ctx))
 	lost := othersThan(l.Latest(), survivor.ID)
 	destroy(l.ctx, l.t, l.Rig, lost...)
-	l.replaced(m.run(stepsFor(l.t, "lost-instances.md", 1)[0]), upTo, before)
+	l.replaced(m.run(stepsFor(l.t, "dev/recovery.md", 1)[0]), upTo, before)
 }
 
 func (l *life) loseEverything() {

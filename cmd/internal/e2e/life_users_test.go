@@ -50,7 +50,7 @@ func (u *users) createConfigMap(ctx context.Context) error {
 }
 
 // renewKubernetes renews the files of kube-apiserver for another CA, and restarts it as
-// docs/identity.md says: it reads its CA file only once.
+// docs/clients.md says: it reads its CA file only once.
 func (u *users) renewKubernetes() {
 	u.machine.renew("kubernetes")
 	u.api.restart()

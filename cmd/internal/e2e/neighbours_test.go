@@ -128,10 +128,19 @@ func besideCluster(ctx context.Context, t *testing.T, r *rig.Rig, server string)
 
 var admittedRole = regexp.MustCompile(`--role arn:\S+:role/(\S+)`)
 
-// recipeFor returns the blocks of a program's page.
+// recipeFor returns the blocks of a program's page or section.
 func recipeFor(t *testing.T, section string) []string {
 	t.Helper()
-	return blocksOf(readPage(t, "integrations/"+strings.ToLower(section)+".md"))
+	kubernetes := readPage(t, "kubernetes.md")
+	if section == "Kubernetes" {
+		return blocksOf(kubernetes)
+	}
+	_, text, found := strings.Cut(kubernetes+readPage(t, "integrations.md"), "\n## "+section+"\n")
+	if !found {
+		t.Fatalf("the manual has no section %s", section)
+	}
+	text, _, _ = strings.Cut(text, "\n## ")
+	return blocksOf(text)
 }
 
 // follow runs the first two blocks of a recipe for a cluster that exists: one as the operator, and

@@ -37,7 +37,7 @@ func TestDocs_NamesBecomeThoseOfRig(t *testing.T) {
 	}
 }
 
-// userPages returns the pages for users and the README. starting-over.md comes after the others: it deletes the DNS records, which the leader
+// userPages returns the pages with commands for users, and the README. recovery.md comes after the others: it deletes the DNS records, which the leader
 // writes again within a minute.
 func userPages(t *testing.T) []string {
 	t.Helper()
@@ -45,9 +45,9 @@ func userPages(t *testing.T) []string {
 	if err != nil || len(pages) < 10 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
-	integrations, _ := filepath.Glob(filepath.Join(checkout, "docs", "integrations", "*.md")) // the pattern is not malformed
-	const last = "starting-over.md"
-	pages = slices.DeleteFunc(append(pages, integrations...), func(page string) bool { return filepath.Base(page) == last })
+	const last = "recovery.md"
+	pages = slices.DeleteFunc(pages, func(page string) bool { return filepath.Base(page) == last })
+	pages = append(pages, filepath.Join(checkout, "docs", "dev", "data.md"), filepath.Join(checkout, "docs", "dev", "recovery.md"))
 	return append(pages, filepath.Join(checkout, "docs", last), filepath.Join(checkout, "README.md"))
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
-// certificateByRole does what docs/identity.md says: an operator allows a role, and its application gets a certificate that opens the keys of
+// certificateByRole does what docs/clients.md says: an operator allows a role, and its application gets a certificate that opens the keys of
 // its user only. Authentication is on.
 func certificateByRole(ctx context.Context, t *testing.T, r *rig.Rig, member *clusterview.Instance) {
 	t.Helper()

@@ -67,7 +67,7 @@ texts() {
 	install -m 0644 cmd/tools/release/sysusers.conf "$tree/usr/lib/sysusers.d/etcd-appliance.conf"
 	install -m 0644 LICENSE README.md CHANGELOG.md "$share/doc/etcd-appliance"
 	# The pages link to each other and to the files above by their paths in the checkout.
-	find docs -type f ! -path docs/docs.go -exec install -D -m 0644 {} "$share/doc/etcd-appliance/{}" \;
+	find docs -type f ! -path docs/docs.go ! -path 'docs/version*.go' -exec install -D -m 0644 {} "$share/doc/etcd-appliance/{}" \;
 }
 
 package() {

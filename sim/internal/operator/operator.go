@@ -214,7 +214,7 @@ func terminate(w *world.World, id string) {
 	_, _ = client.TerminateInstances(context.Background(), &ec2.TerminateInstancesInput{InstanceIds: []string{id}})
 }
 
-// startEmpty follows docs/starting-over.md#start-an-empty-cluster: first every instance with data is replaced.
+// startEmpty follows docs/recovery.md#start-an-empty-cluster: first every instance with data is replaced.
 func (o *OnCall) startEmpty() {
 	hasData := false
 	for _, n := range o.world.Nodes {

@@ -90,7 +90,7 @@ func upgradesRelease(t *testing.T, c *cluster) {
 	}
 }
 
-// replacesDaemon runs a command that replaces the program, and restarts the daemon but not etcd, as docs/service.md says.
+// replacesDaemon runs a command that replaces the program, and restarts the daemon but not etcd, as docs/operations.md#log-in-to-an-instance says.
 func replacesDaemon(t *testing.T, m *machine.Machine, command string) {
 	t.Helper()
 	etcd := sh(t, m, "pgrep -o -x etcd")

@@ -180,8 +180,11 @@ func (r *reader) enters(t *testing.T, step transcript.Step, line string) (screen
 	shell.Stdin = strings.NewReader(step.Input())
 	out, err := shell.CombinedOutput()
 	cloud.ConfirmSubscriptions() // as the first page tells the reader
-	return step.Screen(string(out)), err != nil
+	return step.Screen(ownManual.ReplaceAllString(string(out), "/blob/main/")), err != nil
 }
+
+// ownManual matches the version in a link, which differs in every build.
+var ownManual = regexp.MustCompile(`/blob/[^/]+/`)
 
 // installs follows the two blocks that put the program on the application's host. They show no output,
 // because the link is too long for a page.

@@ -61,6 +61,6 @@ func (a *Application) printRoleStep(ctx context.Context, c *config.Config, app *
 Next, on each machine of the application, install etcd-appliance and run as root:
   etcd-appliance cert %s --from %s %s --dir /etc/%s --install
 Add --owner USER if the application is not root, and --restart UNIT if it reads its files only at startup.
-For a pod, a task or another account, see `+docs.Pages+`identity.md#renew-automatically`,
+For a pod, a task or another account, see `+docs.Pages+`clients.md#install-the-certificate`,
 		a.Role, describeLife(life), a.userFlag(), from, keyFlags(ctx, c), a.User))
 }

@@ -48,12 +48,12 @@ func explainUnreadableKey(ctx context.Context, err error) error {
 		return err
 	}
 	elsewhere := "if the cluster is not in " + settings.Region + ", name its region with --region; from another account, use --trusted-ca-file: " +
-		docs.Pages + "identity.md#renew-automatically"
+		docs.Pages + "clients.md#install-the-certificate"
 	switch response.ErrorCode() {
 	case "NotFoundException":
 		return cli.WithHint(err, "check --authority-key; "+elsewhere)
 	case "AccessDeniedException": // KMS can also say that of a key that does not exist
 		return cli.WithHint(err, "this machine's role needs kms:GetPublicKey on the key; "+elsewhere)
 	}
-	return cli.WithHint(err, "have the cluster's operator check the CA key: "+docs.Pages+"ca-key.md")
+	return cli.WithHint(err, "have the cluster's operator check the CA key: "+docs.Pages+"security.md#the-ca-key")
 }

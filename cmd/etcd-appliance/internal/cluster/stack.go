@@ -145,7 +145,7 @@ func (s *Stack) readVariables(ctx context.Context, settings aws.Config, g *types
 	}
 	if cmp.Or(v["ETCD_APPLIANCE_HOSTED_ZONE"], v["HOSTED_ZONE"], v["ETCD_APPLIANCE_BUCKET"]) == "" {
 		return cli.WithHint(fmt.Errorf("the user data of the group %s has no etcd-appliance settings", *g.AutoScalingGroupName),
-			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: "+docs.Pages+"group.md#commands")
+			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: "+docs.Pages+"install.md#commands")
 	}
 	if key := v["ETCD_APPLIANCE_AUTHORITY_KEY"]; strings.HasPrefix(key, "alias/") {
 		s.KeyAlias = key

@@ -134,7 +134,7 @@ func TestRun_RejectsChangedPeerTLSOfExistingMember(t *testing.T) {
 			}
 			err = Run(t.Context(), c, nil, "dev", zerolog.Nop())
 			if want := "TLS of the peer traffic cannot be turned on or off for a member that exists: the member in " + data + "/etcd is known"; err == nil ||
-				!strings.Contains(err.Error(), want) || !strings.Contains(cli.HintOf(err), "docs/ca-key.md") {
+				!strings.Contains(err.Error(), want) || !strings.Contains(cli.HintOf(err), "docs/security.md#encrypt-a-running-cluster") {
 				t.Errorf("error %v (%s), want %q", err, cli.HintOf(err), want)
 			}
 		})

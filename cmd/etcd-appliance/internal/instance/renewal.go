@@ -89,7 +89,7 @@ func prepareDir(c *config.Config, dir *datadir.Dir) error {
 		return cli.WithHint(err, "add --authority-key to the configuration of this instance again")
 	case err != nil:
 		return cli.WithHint(err, "configure the peer certificates as when the member was created;"+
-			" to enable TLS, see "+docs.Pages+"ca-key.md#encrypt-a-running-cluster")
+			" to enable TLS, see "+docs.Pages+"security.md#encrypt-a-running-cluster")
 	}
 	return nil
 }

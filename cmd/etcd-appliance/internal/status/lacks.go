@@ -13,15 +13,15 @@ import (
 func (v *Survey) lacks() (notes []string) {
 	if v.lacksTLS() && len(v.found) == 0 {
 		notes = append(notes, "the cluster has no TLS, so its connections are not encrypted: "+
-			docs.Pages+"ca-key.md#encrypt-a-running-cluster")
+			docs.Pages+"security.md#encrypt-a-running-cluster")
 	}
 	if v.lacksAuthentication() {
 		notes = append(notes, "authentication is disabled, so every client can read and write all keys: "+
-			docs.Pages+"identity.md#enable-authentication")
+			docs.Pages+"clients.md#enable-authentication")
 	}
 	if v.lacksArchive() {
 		notes = append(notes, "the cluster has no archive, so nothing backs up its data continuously: "+
-			docs.Pages+"archive.md#the-bucket")
+			docs.Pages+"backups.md#use-your-own-bucket")
 	}
 	return notes
 }

@@ -17,7 +17,7 @@ func Claim(c *config.Config, cluster string) (*effects.Effects, error) {
 	if c.HostedZone == "" && c.Bucket == "" {
 		return nil, cli.WithHint(
 			errors.New("neither a hosted zone nor a bucket is given: one of them holds the claim, which tells the daemons about a restore"),
-			"name it with --hosted-zone or --bucket, as for the daemons; if they have neither, see "+docs.Pages+"without-archive.md#without-a-claim")
+			"name it with --hosted-zone or --bucket, as for the daemons; if they have neither, see "+docs.Pages+"install.md#restore-without-a-claim")
 	}
 	o := effects.Options{
 		Now: time.Now, ClusterName: cluster, HostedZone: c.HostedZone, Bucket: c.Bucket,

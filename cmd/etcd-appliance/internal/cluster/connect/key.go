@@ -19,7 +19,7 @@ func ExplainKey(err error) error {
 	answer, answered := errors.AsType[smithy.APIError](err)
 	switch {
 	case ofAWS && operation.Service() == "KMS" && answered && answer.ErrorCode() != "ThrottlingException":
-		return cli.WithHint(err, "the key must exist in this region with the key spec RSA_3072, and its policy must allow kms:GetPublicKey and kms:Sign: "+docs.Pages+"ca-key.md")
+		return cli.WithHint(err, "the key must exist in this region with the key spec RSA_3072, and its policy must allow kms:GetPublicKey and kms:Sign: "+docs.Pages+"security.md#the-ca-key")
 	case errors.Is(err, authority.ErrOther):
 		return cli.WithHint(err, "a cluster keeps its key: name the one that it was created with, or delete tls/ in the data directory of an instance that has no other data")
 	case errors.Is(err, fs.ErrPermission):

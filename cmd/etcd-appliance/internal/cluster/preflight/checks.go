@@ -132,7 +132,7 @@ func (u *upgrade) checks() []Check {
 }
 
 func (u *upgrade) health() Check {
-	const fix = "repair or replace that member first: " + docs.Pages + "reports.md#member_unhealthy"
+	fix := "repair or replace that member first: " + docs.Pages + "reports.md#member_unhealthy"
 	for i := range u.Servers {
 		switch m := &u.Servers[i]; {
 		case !m.Started():
@@ -151,7 +151,7 @@ func (u *upgrade) health() Check {
 func (u *upgrade) alarms() Check {
 	for i := range u.Servers {
 		if m := &u.Servers[i]; m.Alarm != "" {
-			return fail("alarms", "remove the cause, then run etcdctl alarm disarm: "+docs.Pages+"database.md#alarms-of-etcd", "member %s has raised an alarm: %s", m.Key(), m.Alarm)
+			return fail("alarms", "remove the cause, then run etcdctl alarm disarm: "+docs.Pages+"recovery.md#the-database-is-full", "member %s has raised an alarm: %s", m.Key(), m.Alarm)
 		}
 	}
 	return pass("alarms", "none")
@@ -194,7 +194,7 @@ func (u *upgrade) path() ([]states.UpgradeStep, Check) {
 	case !low.Known():
 		return path, fail(what, "name healthy members with --endpoints", "no member reports its version")
 	case u.to.Less(low):
-		return path, fail(what, "see "+docs.Pages+"versions.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, u.to)
+		return path, fail(what, "see "+docs.Pages+"upgrading.md#going-back", "every member runs etcd %s or later: a changed configuration does not downgrade them to %s", low, u.to)
 	case low == u.to:
 		return path, pass(what, "every member runs etcd %s", low)
 	case len(path) == 0:
@@ -337,7 +337,7 @@ func (u *upgrade) v3(step *states.UpgradeStep) Check {
 }
 
 func (u *upgrade) v2() Check {
-	const fix = "find and delete them with the tools of etcd 3.5: " + docs.Pages + "versions.md#data-of-the-v2-store"
+	fix := "find and delete them with the tools of etcd 3.5: " + docs.Pages + "upgrading.md#what-an-upgrade-waits-for"
 	for i := range u.Servers {
 		if m := &u.Servers[i]; m.V2Keys == states.Yes {
 			return fail("v2 data", fix, "member %s has keys in the v2 store, and etcd 3.6 does not start with them", m.Key())
@@ -351,7 +351,7 @@ func (u *upgrade) v2() Check {
 	case !slices.ContainsFunc(u.Servers, func(m clusterview.Server) bool { return m.V2Keys != states.No }):
 		return pass("v2 data", "the v2 API of every member lists no keys")
 	}
-	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"versions.md#data-of-the-v2-store", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(u.v2Err, datadir.ErrNoSnapshot))
+	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"upgrading.md#what-an-upgrade-waits-for", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(u.v2Err, datadir.ErrNoSnapshot))
 }
 
 func (u *upgrade) locks() []Check {

@@ -39,7 +39,7 @@ func writeTimes(dir string) (median, most time.Duration, err error) {
 }
 
 func diskCheck(median, most time.Duration, err error) Check {
-	const what, fix = "disk", "use a faster volume, such as gp3, and nothing else on it: " + docs.Pages + "status.md#find-out-why-it-is-slow"
+	what, fix := "disk", "use a faster volume, such as gp3, and nothing else on it: "+docs.Pages+"monitoring.md#find-out-why-it-is-slow"
 	switch {
 	case err != nil:
 		return warn(what, "run this as root", "cannot write to the data directory here: %v", err)

@@ -132,8 +132,8 @@ func tryTag(ctx context.Context, group string) error {
 
 // rollCheck is about the only permission of etcd-appliance roll that the others do not need.
 func rollCheck(group string, err error) Check {
-	const fix = "for etcd-appliance roll, use credentials that may call autoscaling:CreateOrUpdateTags, or update the policy of the role: " +
-		docs.Pages + "group.md#iam-policy"
+	fix := "for etcd-appliance roll, use credentials that may call autoscaling:CreateOrUpdateTags, or update the policy of the role: " +
+		docs.Pages + "install.md#add-etcd-to-a-group"
 	if err != nil {
 		return warn("roll", fix, "cannot set a tag of %s: %v", group, err)
 	}
@@ -153,7 +153,7 @@ func lookUp(ctx context.Context, c *cluster.Cluster, name string, hasTLS bool) (
 // namesCheck says whether clients find the members, and so does roll. It shows the attributes of the
 // VPC, which the role of the instances may not read.
 func namesCheck(name string, published []string, err error) Check {
-	const fix = "if this host is in the VPC of the cluster, turn on enableDnsSupport and enableDnsHostnames there: " + docs.Pages + "install.md#what-you-need"
+	fix := "if this host is in the VPC of the cluster, turn on enableDnsSupport and enableDnsHostnames there: " + docs.Pages + "operations.md#what-you-need"
 	switch {
 	case err != nil:
 		return warn("names", fix, "%s does not resolve: %v", name, err)

@@ -28,8 +28,8 @@ type printer struct {
 
 // garbageCollectorWarning also applies to an atomic revert: the collector remembers the UIDs of
 // deleted owners, and does not look them up again.
-const garbageCollectorWarning = "unless kube-controller-manager is stopped during the revert, its garbage collector " +
-	"deletes Kubernetes objects again: " + docs.Pages + "integrations/kubernetes.md#bring-back-a-kubernetes-namespace"
+var garbageCollectorWarning = "unless kube-controller-manager is stopped during the revert, its garbage collector " +
+	"deletes Kubernetes objects again: " + docs.Pages + "kubernetes.md#bring-back-a-kubernetes-namespace"
 
 // previewAll is the last resort of a revert with an end.
 const previewAll = "preview with --until now --again, and without --yes and --keep-after: that plan also undoes all later changes"

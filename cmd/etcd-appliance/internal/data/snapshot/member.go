@@ -77,7 +77,7 @@ func uploadMember(ctx context.Context, c *command.Call) error {
 
 // FetchMember has an instance upload its member's data, and downloads that. The relay is too slow for it.
 func FetchMember(ctx context.Context, c *command.Call) error {
-	store, err := transit(ctx, c, "run the command on the instance, and copy the file from there: "+docs.Pages+"instance.md")
+	store, err := transit(ctx, c, "run the command on the instance, and copy the file from there: "+docs.Pages+"operations.md#log-in-to-an-instance")
 	if err != nil {
 		return err
 	}

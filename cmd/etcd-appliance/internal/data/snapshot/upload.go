@@ -59,7 +59,7 @@ func openArgument(ctx context.Context, c *command.Call, dir string) (*files.Inpu
 // uploadArgument stores the snapshot where the instances may read it, and returns its URL. The name is
 // its checksum, so the same data resumes the same restore.
 func uploadArgument(ctx context.Context, c *command.Call) (string, error) {
-	store, err := transit(ctx, c, "copy the file to an instance, and run the command there: "+docs.Pages+"instance.md")
+	store, err := transit(ctx, c, "copy the file to an instance, and run the command there: "+docs.Pages+"operations.md#log-in-to-an-instance")
 	if err != nil {
 		return "", err
 	}

@@ -147,7 +147,7 @@ func CheckInstalled(ctx context.Context, o *Options, unchecked func(what string)
 		installed := daemons[i].Etcd.Installed
 		if !slices.ContainsFunc(installed, func(version string) bool { return minorOf(version) == o.To }) {
 			return cli.WithHint(fmt.Errorf("%s has etcd %s, and not %s", daemons[i].Instance, strings.Join(installed, ", "), o.To),
-				"change --to, or first install a release that has it: "+docs.Pages+"versions.md#install-another-version")
+				"change --to, or first install a release that has it: "+docs.Pages+"upgrading.md#install-another-version")
 		}
 		if err := checkFlags(&daemons[i], o.To); err != nil {
 			return err

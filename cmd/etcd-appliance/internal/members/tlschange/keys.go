@@ -60,7 +60,7 @@ func (r *rekeyer) findKeys(ctx context.Context, call *command.Call, c *config.Co
 	case r.CloseOld: // then there is nothing to close
 		r.fresh = trusted[0]
 	case len(groups) > 1:
-		return cli.WithHint(errors.New("a cluster in several regions needs a multi-Region key"), "create one, and name it with --new-key: "+docs.Pages+"ca-key.md#create-the-key")
+		return cli.WithHint(errors.New("a cluster in several regions needs a multi-Region key"), "create one, and name it with --new-key: "+docs.Pages+"security.md#create-the-key")
 	default:
 		r.old = trusted[0]
 	}
@@ -106,7 +106,7 @@ func otherKey(ctx context.Context, c *config.Config, fresh *authority.Key) (*aut
 
 // createKey creates a key that the same roles may use as the old one.
 func (r *rekeyer) createKey(ctx context.Context) error {
-	const hint = "or create a key yourself, and name it with --new-key: " + docs.Pages + "ca-key.md#create-the-key"
+	hint := "or create a key yourself, and name it with --new-key: " + docs.Pages + "security.md#create-the-key"
 	settings, err := awsclient.Settings(ctx)
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (r *rekeyer) runMove(ctx context.Context, move func(context.Context) error)
 	}
 	err := move(ctx)
 	if cluster.IsDenied(err) && r.NewKey != "" {
-		r.Note("warning: %s still points to the old key: %v\nMove it before you close that key: %sca-key.md#use-an-existing-key", r.alias, err, docs.Pages)
+		r.Note("warning: %s still points to the old key: %v\nMove it before you close that key: %ssecurity.md#use-an-existing-key", r.alias, err, docs.Pages)
 		return nil
 	}
 	if err != nil {

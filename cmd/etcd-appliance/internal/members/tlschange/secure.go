@@ -26,7 +26,7 @@ func (f *Flags) Secure(ctx context.Context, call *command.Call, closeHTTP bool) 
 		return err
 	}
 	if c.TLS.AuthorityKey == "" {
-		return cli.UsageError(cli.WithHint(errors.New("no CA key specified"), "specify it with --authority-key; to create one, see "+docs.Pages+"ca-key.md#create-the-key"))
+		return cli.UsageError(cli.WithHint(errors.New("no CA key specified"), "specify it with --authority-key; to create one, see "+docs.Pages+"security.md#create-the-key"))
 	}
 	if _, err := connect.Key(ctx, c.TLS.SigningKey()); err != nil {
 		return err

@@ -48,7 +48,7 @@ func (s *Session) checkSources(ctx context.Context, f *findings, before, p param
 // checkClientGroup checks that a rule can name a security group. That also works through a transit
 // gateway that allows it, which only the operator can confirm.
 func (s *Session) checkClientGroup(ctx context.Context, f *findings, id, vpc string) error {
-	const guide = docs.Pages + "networking.md#connect-from-a-peered-vpc"
+	guide := docs.Pages + "clients.md#connect-from-a-peered-vpc"
 	out, err := ec2.NewFromConfig(s.aws).DescribeSecurityGroups(ctx, &ec2.DescribeSecurityGroupsInput{GroupIds: []string{id}})
 	if hasCode(err, "InvalidGroup.NotFound") || hasCode(err, "InvalidGroupId.Malformed") || err == nil && len(out.SecurityGroups) == 0 {
 		return refuse("check --client-security-group; for clients in another account or region, use an address range: "+guide,

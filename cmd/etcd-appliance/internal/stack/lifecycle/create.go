@@ -205,7 +205,7 @@ func (s *Session) supplement(ctx context.Context, k *stack) error {
 func (s *Session) failedCreation(ctx context.Context, p *progress) error {
 	k := p.stack
 	if k.is("CREATE_FAILED") && k.resources["Group"] != "" {
-		return p.failure("its instances keep running, so that a migration can continue: " + docs.Pages + "lifecycle.md#if-it-fails")
+		return p.failure("its instances keep running, so that a migration can continue: " + docs.Pages + "operations.md#if-it-fails")
 	}
 	if err := s.distrust(ctx, k, k.retained().key); err != nil {
 		s.say("warning: the CA key may trust the deleted instance role until the next create or delete: %v", err)

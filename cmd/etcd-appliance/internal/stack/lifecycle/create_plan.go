@@ -292,7 +292,7 @@ func (c *creation) planZone(ctx context.Context) error {
 	if err != nil || c.dropsClaim || p["ArchiveBucket"]+p["RestoreFrom"]+p["ActiveRegions"] != "" {
 		return err
 	}
-	return refuse("name its archive with --set ArchiveBucket=BUCKET and its key with --set AuthorityKeyArn=ARN, or see "+docs.Pages+"starting-over.md#start-an-empty-cluster",
+	return refuse("name its archive with --set ArchiveBucket=BUCKET and its key with --set AuthorityKeyArn=ARN, or see "+docs.Pages+"recovery.md#start-an-empty-cluster",
 		"a cluster named %s has run in the hosted zone %s before, and the location of its archive is unknown", p["StackVersion"], p["HostedZone"])
 }
 

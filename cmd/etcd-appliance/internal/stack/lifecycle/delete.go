@@ -102,7 +102,7 @@ func (d *deletion) check(ctx context.Context) error {
 	k := d.stack
 	switch {
 	case k.parameters["ActiveRegions"] != "":
-		return refuse("see "+docs.Pages+"group.md#uninstall", "%s has members in several regions, whose quorum and archive this command cannot check", k.name)
+		return refuse("see "+docs.Pages+"install.md#uninstall", "%s has members in several regions, whose quorum and archive this command cannot check", k.name)
 	case k.parameters["DeletionProtection"] == "on" && d.group != nil:
 		return refuse("run etcd-appliance update --set DeletionProtection=off first", "%s has DeletionProtection", k.name)
 	case k.isBusy() && k.is("UPDATE_"):
@@ -116,7 +116,7 @@ func (d *deletion) check(ctx context.Context) error {
 		return nil
 	case d.group.isEmpty(): // only the archive is left to check
 	case d.left.bucket == "":
-		return refuse("take a snapshot, then add --force or --purge: "+docs.Pages+"without-archive.md#snapshots-without-an-archive", "%s has no archive, so all its data would be lost", k.name)
+		return refuse("take a snapshot, then add --force or --purge: "+docs.Pages+"backups.md#without-an-archive", "%s has no archive, so all its data would be lost", k.name)
 	case !k.isMonitored():
 		return refuse("check the archive with etcd-appliance archive verify"+forceHint, "without CloudWatch, the state of the archive is unknown")
 	}

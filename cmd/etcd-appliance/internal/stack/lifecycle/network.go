@@ -32,7 +32,7 @@ func (s *Session) instanceType(ctx context.Context, name string) (t instanceType
 	client := ec2.NewFromConfig(s.aws)
 	out, err := client.DescribeInstanceTypes(ctx, &ec2.DescribeInstanceTypesInput{InstanceTypes: []types.InstanceType{types.InstanceType(name)}})
 	if hasCode(err, "InvalidInstanceType") || err == nil && len(out.InstanceTypes) != 1 {
-		return t, refuse("choose another with --instance-type: "+docs.Pages+"sizing.md", "%s has no instance type %q", s.aws.Region, name)
+		return t, refuse("choose another with --instance-type: "+docs.Pages+"configuration.md#instance-type-and-volume", "%s has no instance type %q", s.aws.Region, name)
 	} else if err != nil {
 		return t, fmt.Errorf("read the instance type: %w", err)
 	}

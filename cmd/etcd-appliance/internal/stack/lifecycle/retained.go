@@ -186,7 +186,7 @@ func (s *Session) allowSigners(ctx context.Context, k *stack, p parameters, form
 	isOfStack := s.rolesOf(k).MatchString
 	isOurs, err := s.changeSigners(ctx, key, func(signer string) bool { return signer == formerOperator || isOfStack(signer) }, role, p["OperatorRole"])
 	if err == nil && !isOurs {
-		s.say("The CA key has a custom policy. Make sure that it lets %s sign: "+docs.Pages+"ca-key.md#use-an-existing-key", role)
+		s.say("The CA key has a custom policy. Make sure that it lets %s sign: "+docs.Pages+"security.md#use-an-existing-key", role)
 	}
 	return err
 }

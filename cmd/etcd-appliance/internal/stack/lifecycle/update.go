@@ -455,7 +455,7 @@ func (u *update) objectionTo(v *status.Survey, since time.Time) error {
 	case v.Here.Group.Desired < u.parameters.size():
 		return fmt.Errorf("the group has a desired capacity of %d", v.Here.Group.Desired)
 	case wanted != "" && slices.ContainsFunc(v.Members, isBehind):
-		return fmt.Errorf("not all members run etcd %s: "+docs.Pages+"versions.md#preconditions", wanted)
+		return fmt.Errorf("not all members run etcd %s: "+docs.Pages+"upgrading.md#what-an-upgrade-waits-for", wanted)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (u *update) checkVersion(context.Context) error {
 	}
 	switch {
 	case minor.Less(running):
-		return u.object("for a downgrade, see "+docs.Pages+"versions.md#going-back", "the cluster runs etcd %s, and an update cannot take it back to %s", running, minor)
+		return u.object("for a downgrade, see "+docs.Pages+"upgrading.md#going-back", "the cluster runs etcd %s, and an update cannot take it back to %s", running, minor)
 	case minor != running.Next():
 		return u.object("use --etcd-version "+running.Next().String()+" first", "etcd %s is more than one upgrade step from %s, which the cluster runs", minor, running)
 	}

@@ -56,9 +56,9 @@ func (f *findings) checkVolume(p parameters, t *instanceType) error {
 		return refuse(fmt.Sprintf("use --volume-iops %d or more, or --volume-throughput %d or less", 4*s.mibps, s.iops/4),
 			"a gp3 volume with %d IOPS cannot have %d MiB/s", s.iops, s.mibps)
 	case s.paysAbove(t.peak):
-		return f.object("choose a larger --instance-type, or a slower volume: "+docs.Pages+"sizing.md", "%s can use at most %s of a volume with %s", t.name, t.peak, s)
+		return f.object("choose a larger --instance-type, or a slower volume: "+docs.Pages+"configuration.md#instance-type-and-volume", "%s can use at most %s of a volume with %s", t.name, t.peak, s)
 	case s.paysAbove(t.sustained):
-		f.warn("%s sustains %s, and uses more of the volume only in bursts: "+docs.Pages+"sizing.md", t.name, t.sustained)
+		f.warn("%s sustains %s, and uses more of the volume only in bursts: "+docs.Pages+"configuration.md#instance-type-and-volume", t.name, t.sustained)
 	}
 	return nil
 }

@@ -134,7 +134,7 @@ func (s *Source) compile(ctx context.Context, tool toolchain, list []program, tr
 		}
 		args := []string{"build", "-o", filepath.Join(tree, p.file), "-ldflags=-s -w"}
 		if p.main == mainPackage {
-			args[len(args)-1] += " -X main.version=" + s.Version
+			args[len(args)-1] += " -X " + module + "/docs.stamped=" + s.Version
 		}
 		if p.module == "" {
 			args = append(args, "-tags=grpcnotrace")

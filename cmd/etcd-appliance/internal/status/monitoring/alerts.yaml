@@ -1,5 +1,5 @@
 # Alerts for etcd-appliance. They need the job name etcd-appliance, and a label cluster that is the same for all instances of one cluster:
-# https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/status.md has a scrape configuration. Each alert links to its runbook.
+# https://github.com/etcd-appliance/etcd-appliance/blob/main/docs/monitoring.md has a scrape configuration. Each alert links to its runbook.
 groups:
   - name: etcd-appliance
     rules:

@@ -1,4 +1,4 @@
-// Package monitoring contains alarms for CloudWatch, alerts for Prometheus and a dashboard for Grafana. docs/alerts.md is the runbook of the alerts.
+// Package monitoring contains alarms for CloudWatch, alerts for Prometheus and a dashboard for Grafana. docs/reports.md is the runbook of the alerts.
 package monitoring
 
 import _ "embed" // both files

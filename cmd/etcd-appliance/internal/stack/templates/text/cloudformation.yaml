@@ -127,7 +127,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "(arn:.+)?"
-    Description: "KMS key for the data and root volumes. Its policy must allow AWSServiceRoleForAutoScaling, or no instance starts. See docs/instance.md#the-data-volume"
+    Description: "KMS key for the data and root volumes. Its policy must allow AWSServiceRoleForAutoScaling, or no instance starts. See docs/configuration.md#your-own-key-for-the-volumes"
   ReplaceUnhealthyAfter:
     Type: String
     Default: 10m
@@ -182,7 +182,7 @@ Parameters:
     Type: String
     Default: ""
     AllowedPattern: "(arn:.+:key/.+)?"
-    Description: ARN of an existing CA key, after a key rotation or from a deleted stack. See docs/ca-key.md
+    Description: ARN of an existing CA key, after a key rotation or from a deleted stack. See docs/security.md#the-ca-key
   OperatorRole:
     Type: String
     Default: ""

@@ -127,7 +127,7 @@ variable "volume_throughput" {
 variable "kms_key_arn" {
   type        = string
   default     = null
-  description = "KMS key for the data and root volumes. If null, the account's default key for EBS. Its policy must let the role AWSServiceRoleForAutoScaling use the key, or no instance starts: docs/instance.md#the-data-volume"
+  description = "KMS key for the data and root volumes. If null, the account's default key for EBS. Its policy must let the role AWSServiceRoleForAutoScaling use the key, or no instance starts: docs/configuration.md#your-own-key-for-the-volumes"
 }
 
 variable "replace_unhealthy_after" {
@@ -210,7 +210,7 @@ variable "authority_key_arn" {
   type        = string
   default     = ""
   nullable    = false
-  description = "Existing CA key, after a rotation or from a destroyed cluster. The module manages its policy. See docs/ca-key.md"
+  description = "Existing CA key, after a rotation or from a destroyed cluster. The module manages its policy. See docs/security.md#the-ca-key"
 }
 
 variable "operator_role" {
