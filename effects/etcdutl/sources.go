@@ -22,6 +22,7 @@ func (d Databases) StagingAside(token string, cluster uint64) (archiver.Database
 // StagingFile returns the database that write creates and checks at a path, to be staged for the
 // cluster with a token.
 func (d Databases) StagingFile(token string, write func(path string) error) (archiver.Database, error) {
+	d.isFile = true
 	return staging{d, token}.fetch("", write)
 }
 

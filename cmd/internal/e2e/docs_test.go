@@ -125,8 +125,11 @@ func TestDocs_RestoresFile(t *testing.T) {
 		cd /var/lib/etcd-appliance/tls && export ETCDCTL_CACERT=$PWD/ca.pem ETCDCTL_CERT=$PWD/root.pem ETCDCTL_KEY=$PWD/instance.key ETCDCTL_ENDPOINTS=https://127.0.0.1:2379
 		cd; etcdctl `
 	m := openMachine(ctx, t, r, &first.InService()[0], servers)
+	// The file has an upgrade lock that no daemon here can release, as one from another group's upgrade does.
 	m.run(etcdctl + `put order right
+		etcdctl put _etcd-appliance/upgrade held
 		etcdctl snapshot save /tmp/backup.db
+		etcdctl del _etcd-appliance/upgrade
 		gzip --keep /tmp/backup.db
 		aws s3 mb s3://my-backups
 		aws s3 cp /tmp/backup.db.gz s3://my-backups/
