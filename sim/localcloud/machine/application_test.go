@@ -122,7 +122,7 @@ const (
 )
 
 func (a *application) mayNotSign(t *testing.T) {
-	a.onHost(t, "AccessDenied.*admit web --role "+applicationRole+" --stack apps.*exit 1",
+	a.onHost(t, "AccessDenied.*admit apps web --role "+applicationRole+".*exit 1",
 		"etcd-appliance cert --user=web --dir=/etc/web --authority-key=alias/etcd-apps --cluster-name=apps")
 }
 
