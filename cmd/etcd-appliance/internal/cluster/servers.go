@@ -15,7 +15,7 @@ type Look func(context.Context) *clusterview.View
 // Servers returns the way to observe them: from this machine, or through an instance.
 func (c *Cluster) Servers(ctx context.Context) (Look, error) {
 	if c.Unreachable(ctx) != nil {
-		return c.lookThroughInstance, nil
+		return c.lookThroughInstance, nil //nolint:nilerr // an instance has the route
 	}
 	identity, err := MembersTLS(ctx, &c.config)
 	if err != nil {

@@ -62,7 +62,7 @@ func CheckUpgrade(ctx context.Context, c *cluster.Cluster, to states.MinorVersio
 	}
 	u.accessFix = cluster.AccessHint(ctx, errors.Join(u.ListErr, u.LockErr), "", members...)
 	if u.ListErr != nil {
-		return u.checks(), nil
+		return u.checks(), nil //nolint:nilerr // a failed check shows the error
 	}
 	if configErr == nil {
 		u.minors, u.serverErr = settings.Servers()

@@ -39,7 +39,7 @@ func Check(ctx context.Context, group *cluster.Cluster, c *config.Config, ca *cl
 	etcd := group.Dial(clients, ClientURLs(c, clients != nil, c.Join...)...)
 	v := etcd.Inspect(ctx, etcd.Endpoints)
 	if e.ListErr = v.ListErr; v.ListErr != nil {
-		return preflight.JoinChecks(&e), nil
+		return preflight.JoinChecks(&e), nil //nolint:nilerr // a failed check shows the error
 	}
 	_, _, e.RootErr = etcd.Roles(ctx, etcd.Endpoints, "root")
 	port := peerport.New(peerport.Config{Port: c.PeerPort, TLS: peers})
