@@ -42,7 +42,7 @@ var (
 	recordDamaged          = newExcuse("S8", "a fault has damaged the record")
 	faultDestroyedLastCopy = newException("S12", "a fault, or a termination that no daemon has caused, has destroyed the last copy", "Unarchived ones")
 	nowhereToCopy          = newExcuse("S12", "the instance with the last copy is being terminated, and there is no archive")
-	onRetiredMachine       = newExcuse("S13", "the copy is on an old machine of a finished migration, which no daemon can read")
+	onRetiredMachine       = newException("S13", "the copy is on an old machine of a finished migration, which no daemon can read", "Unarchived ones")
 	operatorGaveUpWrites   = newException("S12, S13", "an operator has confirmed a plan that replaces the cluster of the writes", "Those that no survivor or archive has")
 	decidedBeforePause     = newExcuse("C1, C2, C3, C4, C5, C7, C8, L5, S7", "the daemon was paused between its last check and the command")
 	otherFailedJustNow     = newExcuse("C1, C2", "another server failed less than 4 s ago, or failed or left 30 s before a replacement")
