@@ -72,12 +72,16 @@ func (s Step) Input() (typed string) {
 	return typed
 }
 
-var asked = regexp.MustCompile(`(?:\[y/N\]|type its name:) `)
+var (
+	asked = regexp.MustCompile(`(?:\[y/N\]|type its name:) `)
+	// signOfLife is what any command prints after ten silent seconds, so it depends on the machine's load.
+	signOfLife = regexp.MustCompile(`(?m)^waiting for .* \(\w+\)\n`)
+)
 
 // Screen returns the lines that a terminal would show, which echoes the input at the prompts.
 func (s Step) Screen(output string) []string {
 	typed := lines(s.Input())
-	return lines(asked.ReplaceAllStringFunc(output, func(prompt string) string {
+	return lines(asked.ReplaceAllStringFunc(signOfLife.ReplaceAllString(output, ""), func(prompt string) string {
 		if len(typed) > 0 {
 			prompt, typed = prompt+typed[0]+"\n", typed[1:]
 		}

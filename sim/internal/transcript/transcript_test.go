@@ -14,7 +14,7 @@ func TestParse_FindsStepsAndRendersThemAgain(t *testing.T) {
 		t.Fatalf("got %+v", blocks)
 	}
 	step := blocks[0].Steps[0]
-	if got := step.Screen("Replace it? [y/N] Done.\n"); step.Input() != "y\n" || !slices.Equal(got, step.Output) {
+	if got := step.Screen("waiting for AWS (10s)\nReplace it? [y/N] Done.\n"); step.Input() != "y\n" || !slices.Equal(got, step.Output) {
 		t.Errorf("the input is %q, and the screen %q", step.Input(), got)
 	}
 	blocks[0].Steps[1].Output = []string{"root"}
