@@ -21,7 +21,6 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
-
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 )
 

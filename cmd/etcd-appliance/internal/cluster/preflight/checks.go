@@ -337,7 +337,7 @@ func (u *upgrade) v3(step *states.UpgradeStep) Check {
 }
 
 func (u *upgrade) v2() Check {
-	fix := "find and delete them with the tools of etcd 3.5: " + docs.Pages + "upgrading.md#what-an-upgrade-waits-for"
+	fix := "find and delete them with the tools of etcd 3.5: " + docs.Pages + "old-versions.md#remove-v2-data"
 	for i := range u.Servers {
 		if m := &u.Servers[i]; m.V2Keys == states.Yes {
 			return fail("v2 data", fix, "member %s has keys in the v2 store, and etcd 3.6 does not start with them", m.Key())
@@ -351,7 +351,7 @@ func (u *upgrade) v2() Check {
 	case !slices.ContainsFunc(u.Servers, func(m clusterview.Server) bool { return m.V2Keys != states.No }):
 		return pass("v2 data", "the v2 API of every member lists no keys")
 	}
-	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"upgrading.md#what-an-upgrade-waits-for", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(u.v2Err, datadir.ErrNoSnapshot))
+	return warn("v2 data", "check with the tools of etcd 3.5: "+docs.Pages+"old-versions.md#remove-v2-data", "NOT CHECKED: the v2 API is off, and %v", cmp.Or(u.v2Err, datadir.ErrNoSnapshot))
 }
 
 func (u *upgrade) locks() []Check {
