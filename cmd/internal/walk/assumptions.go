@@ -34,8 +34,8 @@ var assumptions = []struct {
 	{"change-set-propagation", (*seen).propagation},
 	{"delete-waits-for-hooks", (*seen).hooksOfDeletion},
 	{"run-command-delivery", (*seen).delivery},
-	{"new-linked-role", never("the walk cannot make an account new")},
-	{"plan-of-old-account", never("the walk does not know the account's plan")},
+	{"new-linked-role", (*seen).linkedRole},
+	{"plan-of-old-account", (*seen).accountPlan},
 	{"alarm-reason", never("no certificate expires, and nothing subscribes to the alarms")},
 	{"alarm-evaluation-range", (*seen).alarms},
 	{"listing-lag", (*seen).listingLag},
@@ -53,6 +53,23 @@ func ifPassed(step, what string) func(*seen) string {
 		}
 		return what + ", which counts only if the credentials had no more than the walk's two policies"
 	}
+}
+
+func (s *seen) linkedRole() string {
+	if !strings.Contains(s.created, "the account's service-linked role") {
+		return notObserved + "no create has made the role and launched an instance"
+	}
+	return "create made the role, and an instance was launched before the stack gave up"
+}
+
+func (s *seen) accountPlan() string {
+	switch {
+	case s.created == "":
+		return notObserved + "no create has ended as expected"
+	case strings.Contains(s.created, "whether the account's plan includes"):
+		return "create could not read the plan, and its line Unchecked has the response"
+	}
+	return "create understood the response, which counts only for an old account and a type that the free plan lacks"
 }
 
 // timeline is samples in their order.

@@ -175,6 +175,23 @@ func TestDelivery_CountsRepeatedAndLateScripts(t *testing.T) {
 	}
 }
 
+func TestAccount_IsAsTheFirstCreateShowedIt(t *testing.T) {
+	const (
+		newRole    = "Creates    the account's service-linked role AWSServiceRoleForAutoScaling\n"
+		unreadable = "Unchecked  whether the account's plan includes m6i.large: 123456789012 is unknown\n"
+	)
+	for created, want := range map[string][2]string{
+		"":         {notObserved, notObserved},
+		newRole:    {"create made the role", "create understood"},
+		unreadable: {notObserved, "create could not read"},
+	} {
+		s := &seen{created: created}
+		if role, plan := s.linkedRole(), s.accountPlan(); !strings.HasPrefix(role, want[0]) || !strings.HasPrefix(plan, want[1]) {
+			t.Errorf("after %q: got %q and %q, want %q", created, role, plan, want)
+		}
+	}
+}
+
 func TestHookOfDeadHost_IncludesTheNextStep(t *testing.T) {
 	held, begun := map[string]instance{"i-1": {state: "Terminating:Wait", isDead: true}}, time.Now()
 	s := &seen{samples: []*sample{

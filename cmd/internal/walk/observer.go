@@ -46,6 +46,7 @@ type seen struct {
 	scripts   []string // their numbers, in the order in which the host has run them
 	marked    []string // the resources in the change set of [walk.previewClients]
 	passed    []string // steps
+	created   string   // the output of the first create that has ended as expected
 }
 
 // observer samples the cluster's resources in the background.

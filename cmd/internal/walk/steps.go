@@ -154,12 +154,19 @@ func (w *walk) releaseFlags() []string {
 // failCreate names a release that does not exist, which only the instance can find out.
 func (w *walk) failCreate(ctx context.Context) error {
 	missing := fmt.Sprintf("https://s3.%s.amazonaws.com/%s/%s/missing.tar.gz", w.aws.Region, w.releases(), name)
-	return w.expect(ctx, "y", 1, `cause: i-\w+: the installation failed[^\n]*curl`,
-		w.creation("--instances", "1", "--set", "Source="+missing, "--set", "SourceSha256="+strings.Repeat("0", 64))...)
+	return w.expectCreation(ctx, 1, `cause: i-\w+: the installation failed[^\n]*curl`,
+		"--instances", "1", "--set", "Source="+missing, "--set", "SourceSha256="+strings.Repeat("0", 64))
 }
 
 func (w *walk) create(ctx context.Context) error {
-	return w.expect(ctx, "y", 0, "USD.*"+name+" is ready.*https://"+name, append(w.creation("--instances", "3"), w.releaseFlags()...)...)
+	return w.expectCreation(ctx, 0, "USD.*"+name+" is ready.*https://"+name, append(w.releaseFlags(), "--instances", "3")...)
+}
+
+// expectCreation keeps the first output, which shows the account as it was before the walk.
+func (w *walk) expectCreation(ctx context.Context, code int, pattern string, flags ...string) error {
+	out, err := w.types(ctx, "y", code, pattern, w.creation(flags...)...)
+	w.observer.note(func(s *seen) { s.created = cmp.Or(s.created, out) })
+	return err
 }
 
 func (w *walk) update(ctx context.Context) error {
