@@ -213,7 +213,7 @@ func (w *walk) cancel(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := w.expect(ctx, "", 1, "in progress.*update --cancel --stack "+name, "update", name, "--instances", "5", "--dry-run"); err != nil {
+	if err := w.expect(ctx, "", 1, "in progress.*update "+name+" --cancel", "update", name, "--instances", "5", "--dry-run"); err != nil {
 		return err
 	}
 	return w.expect(ctx, "y", 0, "is rolled back and healthy", "update", name, "--cancel")
