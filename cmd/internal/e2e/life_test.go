@@ -206,7 +206,7 @@ func (l *life) upgrade() {
 	neverHalted(l.t, l.Rig)
 }
 
-// rekey follows "Rotate the key" in docs/security.md#the-ca-key.
+// rekey follows "Rotate the key" in docs/security.md.
 func (l *life) rekey() {
 	defer l.stopsInOrder()()
 	steps, m := stepsFor(l.t, "security.md", 2), l.login(l.Latest().InService()[0])
@@ -268,7 +268,7 @@ func (l *life) revert() {
 	l.must(other.isGone())
 }
 
-// restore follows "Restore the cluster" in docs/backups.md: it goes back to a moment, and undoes that.
+// restore follows "Restore the whole cluster" in docs/backups.md: it goes back to a moment, and undoes that.
 func (l *life) restore() {
 	steps, m, old := append(stepsFor(l.t, "dev/data.md", 1), stepsFor(l.t, "backups.md", 1)...), l.login(l.Latest().InService()[0]), l.cluster
 	restores := regexp.MustCompile(`Restore +revision (\d+)`)
@@ -283,7 +283,7 @@ func (l *life) restore() {
 	l.replaced(m.run(strings.Replace(steps[1], "58bb4e6c5069249f", fmt.Sprintf("%016x", old), 1)), restores, after)
 }
 
-// recover follows "Recover by hand" in docs/recovery.md, on a follower.
+// recover follows "The command recover" in docs/dev/recovery.md, on a follower.
 func (l *life) recover() {
 	survivor, _ := l.Latest().Follower()
 	m, before := l.login(survivor), l.ledger.newest()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/kms"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
@@ -33,18 +32,14 @@ func testRekey(t *testing.T, servers, minor string) {
 		// With a role, the cluster knows of no certificate that --close-old would stop at.
 		admitAt(ctx, t, r, urlsOf(r.Latest())[0], "app", "--prefix=/app/", "--role="+iamRole("app"))
 	}
-	client := kms.NewFromConfig(r.AWS("operator"))
 	created, err := rig.CreateKey(ctx, r.AWS("operator"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	key := aws.ToString(created.KeyId)
 	begun := time.Now()
+	old := appWith(ctx, t, r, rig.AuthorityKey) // first, because the command moves this alias
 	rekey(ctx, t, r, "--new-key="+key)
-	old := appWith(ctx, t, r, rig.AuthorityKey)
-	if _, err := client.UpdateAlias(ctx, &kms.UpdateAliasInput{AliasName: aws.String(rig.AuthorityKey), TargetKeyId: &key}); err != nil {
-		t.Fatal(err)
-	}
 	leader, _ := r.Latest().Leader()
 	replaceOther(ctx, t, r, leader.ID)
 	if _, err := r.Wait(ctx, func(v *clusterview.View) error { return v.Settled(3) }); err != nil {
