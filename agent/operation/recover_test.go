@@ -101,6 +101,7 @@ func TestRecover_NamesVoterThatOnlyAnotherSurvivorLists(t *testing.T) {
 	d := newDesk(t)
 	d.lose(third)
 	delete(d.servers, here.Address)
+	d.refusing = here.Address
 	d.instances["i-d"], d.listed = types.InstanceStateNameRunning, append(d.listed, states.Member{ID: 4, Name: "i-d", Address: "d", ClientURL: "d"})
 	d.answers = []func() bool{decline}
 	if d.expect(d.recover(false), "", 0); !strings.Contains(d.plan.Text, "i-d  UNREACHABLE, and may have later changes") {

@@ -16,7 +16,7 @@ import (
 )
 
 // ErrMayServe is why a command refuses to start a second cluster without [Ports.AbandonSilent].
-var ErrMayServe = errors.New("they are a quorum, and may still serve clients")
+var ErrMayServe = errors.New("they may be a quorum, and still serve clients")
 
 // shutdownWait is how long a command waits for EC2 to finish terminations. A broken host can take hours.
 const shutdownWait = 5 * time.Minute
@@ -55,20 +55,21 @@ func (s *session) checkSilent(ctx context.Context, voters []states.ClaimMember) 
 }
 
 // silentQuorum returns the voters that may still serve if they are a quorum, and whether EC2 is
-// terminating one of them.
+// terminating one of them. A voter that has ended does not count towards the quorum: it may have
+// left the cluster first, which only the silent members would know.
 func (s *session) silentQuorum(ctx context.Context, voters []states.ClaimMember) (ids []string, isEnding bool) {
 	if len(voters) == 0 {
 		return nil, false
 	}
 	found, err := s.describe(ctx, idsOf(voters))
-	silent := slices.DeleteFunc(slices.Clone(voters), func(m states.ClaimMember) bool {
+	remaining := slices.DeleteFunc(slices.Clone(voters), func(m states.ClaimMember) bool {
 		return err == nil && states.IsInstanceID(m.ID) && slices.Contains(stoppedStates, found[m.ID])
 	})
-	quorum := states.Quorum(len(voters))
-	if len(silent) >= quorum {
-		silent = s.stillSilent(ctx, silent)
-	}
-	if len(silent) < quorum {
+	silent := s.stillSilent(ctx, remaining)
+	remaining = slices.DeleteFunc(remaining, func(m states.ClaimMember) bool {
+		return found[m.ID] == types.InstanceStateNameShuttingDown && !slices.Contains(silent, m)
+	})
+	if len(silent) < states.Quorum(len(remaining)) {
 		return nil, false
 	}
 	ids = idsOf(silent)

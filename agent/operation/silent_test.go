@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // silenced returns a cluster whose other two members do not respond, in a state of EC2.
@@ -33,6 +35,21 @@ func TestRecover_WaitsUntilEC2HasTerminatedTheMajority(t *testing.T) {
 	}
 	d.answers = []func() bool{func() bool { return d.now.Sub(deskOpens) >= 90*time.Second }}
 	d.expect(d.recover(false), "", 1)
+}
+
+// Two of four voters are no quorum, but two of three are, and only they would know that the fourth has left.
+func TestRecover_RefusesIfAnEndedVoterMayHaveLeft(t *testing.T) {
+	for _, state := range []types.InstanceStateName{"terminated", "stopped", "shutting-down"} {
+		d := silenced(t, types.InstanceStateNameRunning)
+		fourth := states.ClaimMember{ID: "i-d", Address: "d"}
+		d.claim.Members = append(d.claim.Members, fourth)
+		d.listed = append(d.listed, states.Member{ID: 4, Name: fourth.ID, Address: fourth.Address, ClientURL: fourth.Address})
+		d.instances[fourth.ID] = state
+		d.refusing = fourth.Address
+		if err := d.recover(true); !errors.Is(err, ErrMayServe) || len(d.tokens) > 0 {
+			t.Errorf("%s: error %v and %d new clusters, want a refusal", state, err, len(d.tokens))
+		}
+	}
 }
 
 func TestRecover_NeverAdvisesToStopAnInstance(t *testing.T) {
