@@ -88,6 +88,7 @@ type instance struct {
 	doomedBy  *world.Node   // whose daemon has caused its termination, until that has happened; nil if none has
 	healthy   bool          // its member was healthy at the last event
 	since     time.Duration // when that changed
+	before    time.Duration // how long the previous health had lasted
 	idleSince time.Duration // since when its server runs and does nothing for its cluster; zero if it does
 	signalled time.Duration // when its server was last asked to stop
 	capacity  capacity
@@ -178,6 +179,7 @@ func (c *Checker) noteHealth(cluster *etcdfake.Cluster) {
 		}
 		if seen.healthy != (works && cluster.ReportsLeader(id) && cluster.Healthy(id)) { // one that still receives its data reports its leader already
 			seen.healthy = !seen.healthy
+			seen.before = c.world.Now - seen.since
 			seen.since = c.world.Now
 		}
 	}

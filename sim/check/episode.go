@@ -145,6 +145,8 @@ func (c *Checker) waitsByException() *excuse {
 	switch {
 	case c.isLostToDamage(), c.isLostToDeadHosts():
 		return awaitsOperator
+	case w.AwaitsApproval() && w.Typed > 0 && len(w.Errands()) == 0: // he has interrupted his restore
+		return awaitsOperator
 	case len(w.Running()) == 0 && slices.ContainsFunc(w.Cloud.Instances(), isAbandoned):
 		return launchHeld
 	case !w.Served().HasQuorum() && slices.ContainsFunc(w.Cloud.Instances(), c.isUnnoticedVoter):

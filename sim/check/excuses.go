@@ -49,6 +49,7 @@ var (
 	clusterEndsWithGroup   = newException("C1, C11, C14", "the group is scaled to zero", "The group scales to zero")
 	clusterWasReplaced     = newException("S1, C1", "the cluster was replaced by a restore or a recovery", "sets its data aside when it learns")
 	noLearners             = newExcuse("C1, C8", "a cluster of one member without learners gets its second voter")
+	returnedTooLate        = newException("C3", "the member was unhealthy for ten minutes, until less than 30 s ago", "It is replaced after 10 min")
 	recoveredJustNow       = newExcuse("C3", "the member has been healthy again for less than 30 s")
 	clientPortCut          = newExcuse("C3", "a partition has cut the daemon off from the client port of the member until less than 30 s ago")
 	joinLockLost           = newExcuse("C4, C5, C10", "the join lock has expired, or an operator has deleted it")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -66,7 +67,10 @@ func sparesOthers(c *Command) error {
 		seen := d.check.instance(n)
 		isVoter := slices.ContainsFunc(c.before.members, func(m states.Member) bool { return !m.Learner && m.Key() == c.instance })
 		age, cut := d.world.Now-seen.since, d.world.Etcd.WasClientPortCut(d.node.Address, n.Address, healthAge)
-		if isVoter && seen.healthy && !d.excuses(recoveredJustNow, age <= healthAge) && !d.excuses(clientPortCut, cut) && !d.wasPaused() {
+		if !isVoter || !seen.healthy || d.excuses(returnedTooLate, age <= healthAge && seen.before >= guarantee.ReplacedAfter) {
+			return nil
+		}
+		if !d.excuses(recoveredJustNow, age <= healthAge) && !d.excuses(clientPortCut, cut) && !d.wasPaused() {
 			return fmt.Errorf("%s replaces %s, whose member has been healthy for %s", d.node, c.instance, age)
 		}
 	}
