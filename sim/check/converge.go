@@ -302,13 +302,13 @@ func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) (may, m
 	}
 	isLost := r.left > 0 && r.standing < states.Quorum(r.voters)
 	may = c.world.Plan.Recover > 0 && !c.world.ClaimsExternal() && isLost && (voters == 0 || r.left == 1 && voters == 1)
-	may = may && !slices.ContainsFunc(c.world.Nodes, c.hangsUnnoticed) && !c.hasUnreportedEmptyMember()
-	return may, may && others == 0
+	may = may && !slices.ContainsFunc(c.world.Nodes, c.hangsUnnoticed)
+	return may, may && others == 0 && !c.hasUnreportedEmptyMember()
 }
 
 // hasUnreportedEmptyMember reports whether an instance has lost its disk, its status port is closed,
-// and the claim or a server lists it, or it is older than a voter. To the others that is a member
-// which may have later changes.
+// and the claim or a server lists it, or it is older than a voter. The others may take it for a member
+// with later changes. It has none, so a recovery without it loses nothing.
 func (c *Checker) hasUnreportedEmptyMember() bool {
 	running := c.world.Running()
 	return !c.reportsDisks() && slices.ContainsFunc(running, func(n *world.Node) bool {
