@@ -114,11 +114,14 @@ func form(t *testing.T, parameters map[string]string) *cluster {
 	return c
 }
 
+// keptKey has the prefix of the application as which some tests connect.
+const keptKey = "/app/kept"
+
 // forms waits until the cluster has formed, and writes the key that must survive all cases.
 func (c *cluster) forms(t *testing.T) {
 	t.Helper()
 	c.settles(t, 2*patience)
-	if _, err := c.client(t).Put(t.Context(), "kept", c.name); err != nil {
+	if _, err := c.client(t).Put(t.Context(), keptKey, c.name); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -221,7 +224,7 @@ func (c *cluster) intact(t *testing.T) {
 	for _, m := range c.machines() {
 		eventually(t, patience, m, "systemctl is-active "+c.unit())
 	}
-	got, err := c.client(t).Get(t.Context(), "kept")
+	got, err := c.client(t).Get(t.Context(), keptKey)
 	if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != c.name {
 		t.Errorf("the key is lost: %v, %v", got, err)
 	}

@@ -101,14 +101,14 @@ func failsWithoutHook(t *testing.T, c *cluster) {
 }
 
 func passes(t *testing.T, c *cluster) {
-	if _, err := c.client(t).Delete(t.Context(), "kept"); err != nil {
+	if _, err := c.client(t).Delete(t.Context(), keptKey); err != nil {
 		t.Fatal(err)
 	}
 	c.operate(t, "drill --total-loss", 0, `(?m)^terminate all 3.* 0$`, "PASSED")
 	c.operate(t, "status", 0, `^Healthy`, `Read from CloudWatch, \d+s old`)
 	c.operate(t, "events", 0, `(?s)started: drill --total-loss, by [^\n]*assumed-role/admin/ada.* remove member.* joined as voter.*`+
 		`TOTAL LOSS.* restore the data[^\n]*automatic.* leads cluster.* ended: drill`)
-	put(t, c.client(t), "kept", c.name)
+	put(t, c.client(t), keptKey, c.name)
 	kB, err := strconv.Atoi(strings.TrimSpace(sh(t, c.leader(t), `awk '/VmRSS/ {print $2}' /proc/$(cat /var/lib/etcd-appliance/daemon.lock)/status`)))
 	t.Logf("the daemon of the leader, which has restored the cluster, has %d MiB (%v)", kB>>10, err)
 
