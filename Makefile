@@ -422,7 +422,7 @@ sim-gate: dev ## play the scenarios of the upgrade lock and the rolling terminat
 .PHONY: $(FAULT_PARTS:%=sim-faults-%)
 sim-faults-1: ## slow: play every scenario with a quarter of all single faults; sim-faults-2 to -4 play the rest
 $(FAULT_PARTS:%=sim-faults-%): sim-faults-%: dev
-	$(DEV) sim scenarios --shard $*/$(words $(FAULT_PARTS))
+	$(DEV) sim scenarios --keep-going --shard $*/$(words $(FAULT_PARTS))
 
 # From 1,000 seeds on, a campaign also fails if it misses a coverage goal. A failure from one machine
 # must be reproducible on another, also with one core or 32 bits.

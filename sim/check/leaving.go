@@ -85,6 +85,9 @@ func outlastsDNS(c *Command) error {
 	if m == nil || c.name == removeMember && c.member != m.ID || !n.Serves() || !endsThroughHook(n) {
 		return nil
 	}
+	if n.Etcd.IsOnLoopback() {
+		return nil // no client reaches it, although DNS still has the address from the replaced cluster
+	}
 	w, now, lifetime := &d.seen.withdrawal, clockOf(n), d.world.TTL()+world.Propagation
 	if !w.published && (w.withdrawn == 0 || now-w.withdrawn >= lifetime) {
 		return nil
