@@ -77,7 +77,7 @@ func (b *Board) view(ctx context.Context, s *Snapshot, host string) view {
 	here, now := b.Status(s), b.Now()
 	seen := b.survey.latest(ctx, b, here)
 	v := view{
-		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: seen.advice(), Problems: seen.others(), Docs: docs.Reports,
+		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: seen.advice(), Problems: seen.others(), Docs: docs.Pages + "reports.md",
 		Members: seen.rows(now), Sections: seen.sections(now), State: here.State, Edges: []string{}, Decisions: []viewDecision{},
 	}
 	v.Events = b.events(seen, now)

@@ -34,7 +34,7 @@ func (v *Survey) Screen(now time.Time) string {
 		line("%s", remedy.Text)
 	}
 	if code := v.Verdict.Report; code != "" {
-		line("What to do: %s#%s", docs.Reports, code)
+		line("What to do: %s#%s", docs.Pages+"reports.md", code)
 	}
 	// Without a quorum, no member joins or leaves.
 	if c := v.Change; c != nil && c.Kind != Restore && !v.IsWorking() && v.mayHaveQuorum() {

@@ -12,7 +12,7 @@ import (
 // the survey: scripts wait for a healthy cluster and update needs one, while a zone can lack capacity
 // for hours.
 func (v *Survey) zoneNotice() string {
-	const runbook = docs.Reports + "#" + string(states.VotersShareZone)
+	runbook := docs.Pages + "reports.md#" + string(states.VotersShareZone)
 	for _, s := range v.Statuses() {
 		if i := slices.IndexFunc(s.Reports, func(r states.Report) bool { return r.Code == states.VotersShareZone }); i >= 0 {
 			text := s.Reports[i].String() + "."
