@@ -142,7 +142,7 @@ func (u user) enforces(t *testing.T) {
 	const admit = "admit app --prefix /app/ --enforce --stack shop"
 	u.types(t, "n\n", 1, "Admits +app: read and write /app/.*Locks out +clients that use /legacy/.*Connected.*canceled", admit)
 	u.types(t, "", 0, "Authentication Status: false", "etcdctl auth status --stack shop")
-	u.types(t, "y\n", 0, "Authentication is enabled.*export ETCDCTL_CACERT=", admit)
+	u.types(t, "y\n", 0, "and no other keys.*export ETCDCTL_CACERT=", admit)
 	app := u.connect(t)
 	put(t, app, "/app/key", "first")
 	if _, err := app.Get(t.Context(), "/legacy/a"); !errors.Is(err, rpctypes.ErrPermissionDenied) {

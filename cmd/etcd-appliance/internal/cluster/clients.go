@@ -52,11 +52,15 @@ func (c *Cluster) Etcd(ctx context.Context) (*Etcd, error) {
 
 // Dial returns a client with a certificate and endpoints of the command's choice.
 func (c *Cluster) Dial(identity *tls.Config, endpoints ...string) *Etcd {
-	return c.DialWithin(time.Second, identity, endpoints...)
+	return c.dialWithin(responseTimeout, identity, endpoints...)
 }
 
-// DialWithin is [Cluster.Dial] with the time after which a server counts as silent.
-func (c *Cluster) DialWithin(timeout time.Duration, identity *tls.Config, endpoints ...string) *Etcd {
+// responseTimeout is longer than a daemon's, because a command fails where a daemon asks again. A
+// read of users waits for the disks of a quorum, and the first request for a handshake.
+const responseTimeout = 3 * time.Second
+
+// dialWithin is [Cluster.Dial] with the time after which a server counts as silent.
+func (c *Cluster) dialWithin(timeout time.Duration, identity *tls.Config, endpoints ...string) *Etcd {
 	// A change can take long, because a hash, which counts as one, reads the whole database.
 	client := clusterview.NewClient(etcdv3.Config{TLS: tlsfiles.Fixed(identity), Attempt: timeout, Change: time.Minute})
 	c.closers = append(c.closers, client.Close)

@@ -99,7 +99,7 @@ func (c *Cluster) surveyHere(ctx context.Context, checksAll bool) (*status.Surve
 		if err != nil {
 			return nil, cli.UsageError(err)
 		}
-		c.surveyor = &status.Surveyor{Client: direct, Etcd: c.Dial(identity).Any, Limit: 2 * time.Second}
+		c.surveyor = &status.Surveyor{Client: direct, Etcd: c.dialWithin(time.Second, identity).Any, Limit: 2 * time.Second}
 	}
 	surveyor := *c.surveyor
 	surveyor.ChecksAll = checksAll

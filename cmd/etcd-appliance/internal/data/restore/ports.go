@@ -7,7 +7,6 @@ import (
 	"errors"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -102,7 +101,7 @@ func (c *Command) run(ctx context.Context, members *tls.Config, do func(context.
 	if err != nil {
 		return operation.Outcome{}, err
 	}
-	etcd := c.Cluster.DialWithin(3*time.Second, members)
+	etcd := c.Cluster.Dial(members)
 	h := &host{cluster: c.Cluster, config: c.config, version: c.Version, dir: datadir.Peek(c.config.DataDir)}
 	peers, disk := peerport.New(peerport.Config{Port: c.config.PeerPort, TLS: c.config.TLS.LatePeer()}), h.Disk()
 	peers.PermitHTTP(c.config.HasAuthority() && disk.Encryption.PlainClients())

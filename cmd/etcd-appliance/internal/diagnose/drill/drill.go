@@ -91,7 +91,13 @@ func (d *Drill) Close() {
 func (d *Drill) Check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	v, err := d.Wait(ctx, func(*clusterview.View) error { return nil })
+	begun := time.Now()
+	v, err := d.Wait(ctx, func(v *clusterview.View) error {
+		if time.Since(begun) > 5*time.Second { // the first probes include a handshake, which a busy member can delay
+			return nil
+		}
+		return v.Settled(v.Desired)
+	})
 	if err == nil {
 		err = errors.Join(v.Settled(v.Desired), d.checkHooks(ctx))
 	}
