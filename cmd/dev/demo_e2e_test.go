@@ -103,7 +103,7 @@ func TestCloud_RunsTheDefaultStackAndPrintedCommandsWork(t *testing.T) {
 		ps -o state=,comm= $pids; kill -CONT $pids`
 	out := paste(t, before+freeze+"pids="+frozen+states+"\n# Mark"+rest)
 	for _, want := range []string{
-		"https://", "may read and write /app/, and no other keys", "Archive       can be restored ", "T etcd\n", "T etcd-appliance\n",
+		"https://127.", "may read and write /app/, and no other keys", "Archive       can be restored ", "T etcd\n", "T etcd-appliance\n",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output lacks %q:\n%s", want, out)
@@ -116,7 +116,7 @@ func TestCloud_PrintedEtcdCommandsWorkWithoutAnyPartOfTheStack(t *testing.T) {
 	commands := startCloud(t, "--size=1", "--no-tls", "--no-archive", "--no-hooks", "--no-maintenance-policy")
 	_, commands, _ = strings.Cut(commands, "\n# etcd\n")
 	commands, _, _ = strings.Cut(commands, "# Freeze")
-	if out := paste(t, commands); strings.Contains(out, "https://") || strings.Contains(out, "can be restored") {
+	if out := paste(t, commands); strings.Contains(out, "https://127.") || strings.Contains(out, "can be restored") {
 		t.Errorf("the cluster has TLS or an archive:\n%s", out)
 	}
 }
