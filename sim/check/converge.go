@@ -303,7 +303,7 @@ func (c *Checker) recoversByItself(cluster *etcdfake.Cluster, r remains) (may, m
 	isLost := r.left > 0 && r.standing < states.Quorum(r.voters)
 	may = c.world.Plan.Recover > 0 && !c.world.ClaimsExternal() && isLost && (voters == 0 || r.left == 1 && voters == 1)
 	may = may && !slices.ContainsFunc(c.world.Nodes, c.hangsUnnoticed)
-	return may, may && others == 0 && !c.hasUnreportedEmptyMember()
+	return may, may && others == 0 && !c.hasUnreportedEmptyMember() && !c.world.Plan.Old // a restore needs etcd 3.1
 }
 
 // hasUnreportedEmptyMember reports whether an instance has lost its disk, its status port is closed,

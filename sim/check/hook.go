@@ -40,6 +40,9 @@ func completesHookInTime(c *Command) error {
 	}
 	n, d := c.daemon.node, c.daemon
 	voter := voterOf(n, c.served()) != nil
+	if c.abandonsEnded() {
+		return nil
+	}
 	if c.instance != n.ID {
 		return c.abandonsOnlyFailed()
 	}
@@ -76,13 +79,17 @@ func (c *Command) doesWithout(n *world.Node) bool {
 	return isOut && (voterOf(n, c.served()) == nil || !d.check.takesMostVoters(isLost))
 }
 
-// abandonsOnlyFailed checks what a daemon does to the hook of another instance.
-func (c *Command) abandonsOnlyFailed() error {
+// abandonsEnded reports whether the command ends the launch of an instance that EC2 terminates. That
+// can be the daemon's own, whose guest runs on for a while.
+func (c *Command) abandonsEnded() bool {
 	in, known := c.daemon.world.Cloud.Instance(c.instance)
 	isGone := !known || in.State == awsfake.ShuttingDown || in.State == awsfake.Terminated
-	if isGone && c.hook == world.LaunchingHook && c.outcome == "ABANDON" {
-		return nil
-	}
+	return isGone && c.hook == world.LaunchingHook && c.outcome == "ABANDON"
+}
+
+// abandonsOnlyFailed checks what a daemon does to the hook of another instance.
+func (c *Command) abandonsOnlyFailed() error {
+	in, _ := c.daemon.world.Cloud.Instance(c.instance)
 	if n := c.daemon.world.Node(c.instance); n != nil && c.hook == world.LaunchingHook && c.outcome == "ABANDON" && c.doesWithout(n) {
 		return nil
 	}
