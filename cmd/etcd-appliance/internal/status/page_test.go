@@ -128,10 +128,11 @@ func TestPage_RunsItsScript(t *testing.T) {
 	body := dom(t, board())
 	for _, want := range []string{
 		"<title>Member unknown · releaseetcd</title>", `<h1><span class="name">releaseetcd</span>Member unknown</h1><p>i-d is not in the group.</p>`,
-		"find its ID with <code>etcd-appliance etcdctl --stack releaseetcd member list</code>", "<b>leading</b>: cluster is healthy", "i-b", "eu-central-1c", "<b>this instance</b>", "3.7.3",
+		"find its ID with <code>etcd-appliance etcdctl releaseetcd member list</code>", "<b>leading</b>: cluster is healthy", "i-b", "eu-central-1c", "<b>this instance</b>", "3.7.3",
 		"! member_unknown: i-d is not in the group", "note on disk that this member is a voter",
 		`class="box current" data-state="LeadingHousekeeping"`, `class="way taken" data-edge="Running LeadingHousekeeping"`,
-		`<code>http://10.0.0.1:2379,<wbr>http://10.0.0.2:2379,<wbr>http://10.0.0.3:2379<wbr></code><button data-copy="">`, "<code>releaseetcd.<wbr>example.<wbr>org", `<b class="warn">expires in 19d23h</b>`, "last transition 0s ago",
+		"<dd>http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379</dd>",
+		`<code>releaseetcd.<wbr>example.<wbr>org<wbr></code><button data-copy="">`, `<b class="warn">expires in 19d23h</b>`, "last transition 0s ago",
 	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("does not show %q", want)

@@ -74,7 +74,7 @@ func (s *screen) survey(ctx context.Context, n *world.Node) *Survey {
 
 // contradicts reports whether a survey is wrong for the clients of the simulated cluster.
 func contradicts(v *Survey, w *world.World) bool {
-	if slices.ContainsFunc(w.Nodes, (*world.Node).Serves) {
+	if slices.ContainsFunc(w.Nodes, func(n *world.Node) bool { return n.Serves() && !n.Etcd.IsOnLoopback() }) {
 		return v.Verdict.Title == "Quorum lost" || strings.Contains(v.Verdict.Cause+strings.Join(v.Problems, "\n"), "etcd-appliance recover")
 	}
 	return w.Served() != nil && (v.Verdict.Grade == Good || v.Verdict.Grade == Busy)

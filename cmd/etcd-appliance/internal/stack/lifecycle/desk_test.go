@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	logs "github.com/aws/aws-sdk-go-v2/service/cloudwatchlogs"
@@ -82,6 +83,7 @@ func newDesk(t *testing.T) *desk {
 	d.open()
 	var daemons sync.WaitGroup
 	settings := d.session.aws
+	settings.Credentials = credentials.NewStaticCredentialsProvider("admin@daemon", awsfake.SecretKey, "") // not recorded as the operator
 	daemons.Go(func() {
 		for ; t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
 			d.turn(t.Context(), settings)
