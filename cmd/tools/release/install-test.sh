@@ -31,9 +31,10 @@ for program in etcd-appliance dev; do
 done
 
 bin/etcd-appliance version | grep "$version"
-size=$(stat -c %s bin/etcd-appliance)
-if ((size > 64 << 20)); then
-	echo "etcd-appliance has $((size >> 20)) MiB. It has unused calls of AWS if a type refers to a client of the SDK: see effects/awsclient/calls.go" >&2
+# The program needs fewer than 20 calls of any service. The SDK itself links all of S3's, which shows that the pattern matches.
+whole=$(go tool nm bin/etcd-appliance | sed -nE 's,.*/service/(\w+)\.\(\*Client\)\.[A-Z]\w+$,\1,p' | sort | uniq -c | awk '$1 > 30 { print $2 }')
+if [ "$whole" != s3 ]; then
+	echo "etcd-appliance has all calls of: ${whole//$'\n'/ }. A type may not refer to a client of the SDK: see effects/awsclient/calls.go" >&2
 	exit 1
 fi
 PATH=$(dirname "$(command -v go)"):/usr/bin:/bin bin/dev demo --plain >demo.log 2>&1 || { cat demo.log; exit 1; }
