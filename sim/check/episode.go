@@ -23,6 +23,7 @@ type episode struct {
 	rows        []*guarantee.Row
 	struck      map[*world.Node]guarantee.Harm // the worst that its faults have done to an instance
 	takesQuorum bool                           // its faults have taken a majority of the voters
+	stallsDisk  bool
 
 	lastAt      time.Duration // when the last of its faults began
 	endsAt      time.Duration // when the last of them ends
@@ -62,6 +63,7 @@ func (c *Checker) addFailure(f *plan.Fault) {
 		end += time.Duration(f.For)
 	}
 	e.rows, e.endsAt, e.lastAt = append(e.rows, row), max(e.endsAt, end), now
+	e.stallsDisk = e.stallsDisk || f.Kind == "disk stalls"
 	if e.struck == nil {
 		e.struck = map[*world.Node]guarantee.Harm{}
 	}
@@ -101,7 +103,7 @@ func (c *Checker) setLimits(takesQuorum bool) {
 	e := &c.promises.open
 	e.takesQuorum = e.takesQuorum || takesQuorum
 	hasHungGuest := slices.ContainsFunc(c.world.Nodes, func(n *world.Node) bool { return e.struck[n] >= guarantee.Hung })
-	e.name, e.Limits = guarantee.Of(e.rows, e.takesQuorum, hasHungGuest)
+	e.name, e.Limits = guarantee.Of(e.rows, guarantee.Situation{TakesQuorum: e.takesQuorum, HasHungGuest: hasHungGuest, HasStalledDisk: e.stallsDisk})
 	if e.Loss > 0 { // the cluster may be replaced, after a delay that a plan can raise
 		e.Wait += c.promises.loadTime + max(0, time.Duration(c.world.Plan.Recover)-defaultstack.RecoverAfter)
 	}

@@ -48,7 +48,7 @@ func TestLimits_AreThoseOfTheGuarantees(t *testing.T) {
 	crash, _ := guarantee.RowOf("etcd crash")
 	outage, _ := guarantee.RowOf("aws outage")
 	for _, takesQuorum := range []bool{true, false} {
-		name, l := guarantee.Of([]*guarantee.Row{crash, outage}, takesQuorum, false)
+		name, l := guarantee.Of([]*guarantee.Row{crash, outage}, guarantee.Situation{TakesQuorum: takesQuorum})
 		limits[name] = l
 	}
 	for name, want := range limits {
@@ -61,6 +61,11 @@ func TestLimits_AreThoseOfTheGuarantees(t *testing.T) {
 		if loss, wait := figureOf(cells[1]), figureOf(cells[2]); loss != want.Loss || wait != want.Wait {
 			t.Errorf("%s: the page has a loss of %s and a wait of %s, and the simulator %s and %s", name, loss, wait, want.Loss, want.Wait)
 		}
+	}
+	stall, _ := guarantee.RowOf("disk stalls")
+	_, stalled := guarantee.Of([]*guarantee.Row{stall, crash}, guarantee.Situation{HasStalledDisk: true})
+	if _, cost, _ := strings.Cut(page, "\n| A member's disk stalls |"); figureOf(cost) != stalled.Wait {
+		t.Errorf("after a stalled disk, the page has a wait of %s, and the simulator %s", figureOf(cost), stalled.Wait)
 	}
 	_, lags, _ := strings.Cut(page, "The archive lacks")
 	for _, want := range []string{"10 s", "30 s", "90 s"} {

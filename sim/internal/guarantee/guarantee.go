@@ -4,6 +4,7 @@
 package guarantee
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -156,11 +157,17 @@ const (
 	TakeQuorum = "Two that take the quorum"
 )
 
-// Of returns the name and the limits of failures at the same time. One failure takes the quorum
-// too, if it hits an availability zone with most voters.
-func Of(failures []*Row, takesQuorum, hasHungGuest bool) (string, Limits) {
+// Situation is what the limits depend on besides the rows.
+type Situation struct {
+	TakesQuorum    bool // one failure does too, if it hits an availability zone with most voters
+	HasHungGuest   bool
+	HasStalledDisk bool
+}
+
+// Of returns the name and the limits of failures at the same time.
+func Of(failures []*Row, s Situation) (string, Limits) {
 	first := failures[0]
-	if len(failures) == 1 && (!takesQuorum || first.Takes >= Majority) {
+	if len(failures) == 1 && (!s.TakesQuorum || first.Takes >= Majority) {
 		return first.Failure, first.Limits
 	}
 	var worst, both time.Duration
@@ -170,13 +177,16 @@ func Of(failures []*Row, takesQuorum, hasHungGuest bool) (string, Limits) {
 		worst, both, takes[r.Takes] = max(worst, r.Wait), both+r.Wait, true
 		isCorrupt = isCorrupt || r.Faults[0].Harm == Corrupt
 	}
+	isOfVoters := !slices.ContainsFunc(failures, func(r *Row) bool { return r.Takes != Voter })
 	switch {
-	case takesQuorum && hasHungGuest:
+	case s.TakesQuorum && s.HasHungGuest:
 		return TakeQuorum, Limits{Wait: rebootWait, WaitsOut: true, Loss: LagAfterFailure}
-	case takesQuorum:
+	case s.TakesQuorum:
 		return TakeQuorum, Limits{Wait: max(both, minute), WaitsOut: true, Loss: LagAfterFailure}
-	case isCorrupt && failures[0].Takes == Voter && failures[1].Takes == Voter: // the repair compares all members
+	case isCorrupt && isOfVoters: // the repair compares all members
 		return KeepQuorum, Limits{Wait: worst, WaitsOut: true}
+	case s.HasStalledDisk && isOfVoters: // such a server answers pings, so the time to shed and the keepalive add up
+		return KeepQuorum, Limits{Wait: 30 * second}
 	case takes[Writes] && takes[Daemon]: // another daemon must take the leadership first
 		return KeepQuorum, Limits{Wait: minute}
 	}
