@@ -3,8 +3,11 @@ package archive
 import (
 	"errors"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -58,5 +61,34 @@ func TestReplay_ForgetsLeasesThatNoKeyHas(t *testing.T) {
 			t.Errorf("the database has %d leases, want 2", n)
 		}
 		return nil
+	})
+}
+
+// A hash covers all versions after its compaction, so the replay must keep them until it is compared.
+func TestReplay_KeepsHistoryThatHashesCover(t *testing.T) {
+	ShrinkReplay(t)
+	inBubble(t, func(b *bench) {
+		b.write(1, 0)
+		_, stop := b.run()
+		time.Sleep(time.Second)
+		for i := range int64(600) {
+			b.etcd.put(strings.Repeat("v", 500)+number(i), "k"+number(i%7))
+		}
+		time.Sleep(time.Minute)
+		stop()
+		plan, err := NewPlan(b.Context(), b.store, Target{})
+		if err != nil || plan.Revision-plan.Base.Revision != 600 {
+			b.Fatalf("%+v: %v", plan, err)
+		}
+		want := []Hash{{Revision: 300, Compact: 100}, {Revision: plan.Revision, Compact: 400}}
+		for i, h := range want {
+			if want[i], err = b.etcd.HashKV(b.Context(), h.Revision, h.Compact); err != nil {
+				b.Fatal(err)
+			}
+		}
+		same, err := CompareIn(b.TempDir())(b.Context(), plan, want, nil)
+		if err != nil || !slices.Equal(same, []bool{true, true}) {
+			b.Errorf("the hashes %v: %v, %v", want, same, err)
+		}
 	})
 }
