@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -112,7 +113,8 @@ func keepAlive(ctx context.Context, s *server, lease int64) error {
 	if err != nil {
 		return err
 	}
-	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: lease}); err != nil {
+	// After io.EOF the server has ended the stream, and Recv returns the cause.
+	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: lease}); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
 	r, err := stream.Recv()

@@ -63,6 +63,9 @@ func (s *server) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse,
 }
 
 func (s *server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
+	if s.down.Load() { // etcd refuses the stream before it reads a request
+		return rpctypes.ErrGRPCNoLeader
+	}
 	if s.events != nil {
 		return stream.Send(&pb.WatchResponse{Header: s.header(), Events: s.events})
 	}

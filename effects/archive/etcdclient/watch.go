@@ -2,7 +2,9 @@ package etcdclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -57,20 +59,30 @@ func (c *Config) watch(ctx context.Context, m *member, revision int64) (archive.
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx)) // a member that is cut off ends the watch
 	w.client, w.cancel = client, cancel
 	defer time.AfterFunc(requestTimeout, cancel).Stop()
-	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx,
-		grpc.MaxCallRecvMsgSize(largestResponse), grpc.ForceCodecV2(lazyCodec{}), grpc.WaitForReady(true))
-	if err == nil {
-		// All keys. Without fragments, in which the server cuts large responses at a quadratic cost (v3rpc/watch.go sendFragments).
-		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
-			Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: revision,
-		}}})
-	}
+	stream, err := requestWatch(ctx, client.ActiveConnection(), revision)
 	if err != nil {
 		w.Close()
 		return nil, err
 	}
 	go w.receive(ctx, stream)
 	return w, nil
+}
+
+// requestWatch opens a stream of the events of all keys, from a revision on.
+func requestWatch(ctx context.Context, conn *grpc.ClientConn, revision int64) (pb.Watch_WatchClient, error) {
+	stream, err := pb.NewWatchClient(conn).Watch(ctx,
+		grpc.MaxCallRecvMsgSize(largestResponse), grpc.ForceCodecV2(lazyCodec{}), grpc.WaitForReady(true))
+	if err != nil {
+		return nil, err
+	}
+	// Without fragments, in which the server cuts large responses at a quadratic cost (v3rpc/watch.go sendFragments).
+	err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
+		Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: revision,
+	}}})
+	if errors.Is(err, io.EOF) { // the server has ended the stream, and the receiver gets the cause
+		return stream, nil
+	}
+	return stream, err
 }
 
 func (w *watch) receive(ctx context.Context, stream pb.Watch_WatchClient) {

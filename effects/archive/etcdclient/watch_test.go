@@ -1,6 +1,7 @@
 package etcdclient
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
@@ -58,6 +61,31 @@ func TestWatch_RefusesTooLargeResponse(t *testing.T) {
 	largestResponse = 1000
 	if list, err := watchOf(t, deletions(2, 100)).Next(t.Context(), time.Minute); !errors.Is(err, archive.ErrTooLarge) {
 		t.Errorf("got %d events, %v, want %v", len(list), err, archive.ErrTooLarge)
+	}
+}
+
+func TestWatch_NamesRefusalThatPrecedesRequest(t *testing.T) {
+	t.Parallel()
+	s := start(t, &server{})
+	s.down.Store(true)
+	awaitRefusal := func(ctx context.Context, d *grpc.StreamDesc, c *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+		stream, err := open(ctx, d, c, method, o...)
+		if err == nil {
+			_, err = stream.Header()
+		}
+		return stream, err
+	}
+	client, err := new(Config).open(s.url, grpc.WithChainStreamInterceptor(awaitRefusal))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	stream, err := requestWatch(t.Context(), client.ActiveConnection(), 2)
+	if err == nil {
+		err = new(response).receive(stream)
+	}
+	if !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
+		t.Errorf("got %v, want %v", err, rpctypes.ErrGRPCNoLeader)
 	}
 }
 
