@@ -28,6 +28,7 @@ const Life = 24 * time.Hour
 
 // Issuer is the HTTP handler of a member that gives certificates to applications.
 type Issuer struct {
+	Cluster  string // its name, for the commands that a refusal suggests
 	STS      func(context.Context) (STS, error)
 	KMS      authority.KMS
 	Key      string                          // of the authority, in KMS
@@ -128,7 +129,7 @@ func (i *Issuer) certificate(ctx context.Context, client string, from io.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("read which user the role may become: %w", err)
 	}
-	role, user, err := allows(records, session, name)
+	role, user, err := i.allows(records, session, name)
 	if err != nil {
 		return nil, err
 	}
@@ -228,7 +229,7 @@ func (i *Issuer) identify(ctx context.Context, in *request, ca *x509.Certificate
 // allows returns the role of a session and its user, and an error unless the role may have a
 // certificate with that name. Every allowed role may have one without a name: it grants nothing that
 // the user's own would not.
-func allows(records grants.Records, session, name string) (role Role, user string, err error) {
+func (i *Issuer) allows(records grants.Records, session, name string) (role Role, user string, err error) {
 	if role, err = sessionRole(session); err != nil {
 		return "", "", refuse(http.StatusForbidden, "only IAM roles get certificates: %w", err)
 	}
@@ -237,9 +238,9 @@ func allows(records grants.Records, session, name string) (role Role, user strin
 	}
 	switch {
 	case user == "" && name == "":
-		return "", "", refuse(http.StatusForbidden, "%s is not admitted: an operator can do that with: etcd-appliance admit NAME --prefix PREFIX --no-user --role %[1]s", role)
+		return "", "", refuse(http.StatusForbidden, "%s is not admitted: an operator can do that with: etcd-appliance admit %s NAME --prefix PREFIX --no-user --role %[1]s", role, i.Cluster)
 	case user == "":
-		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance admit %[2]s --role %[1]s", role, name)
+		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance admit %s %[2]s --role %[1]s", role, name, i.Cluster)
 	case name != "" && name != grants.NameOf(user):
 		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s, but only %s: use --user %[3]s", role, name, grants.NameOf(user))
 	}
@@ -262,7 +263,7 @@ func (i *Issuer) checkUser(ctx context.Context, etcd []string, user string) erro
 	case err != nil:
 		return fmt.Errorf("read whether authentication is on: %w", err)
 	case on != states.No:
-		return refuse(http.StatusForbidden, "etcd has no user %s: an operator can create it with: etcd-appliance admit %[1]s --prefix PREFIX", grants.NameOf(user))
+		return refuse(http.StatusForbidden, "etcd has no user %s: an operator can create it with: etcd-appliance admit %s %[1]s --prefix PREFIX", grants.NameOf(user), i.Cluster)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func newPlace(t *testing.T) *place {
 	}}
 	p.Issuer = &Issuer{
 		STS: func(context.Context) (STS, error) { return p.sts, nil }, KMS: client, Key: *created.KeyMetadata.KeyId, Etcd: p.users,
-		Endpoint: func() (string, error) { return "https://10.0.0.1:2379", nil }, Log: zerolog.Nop(),
+		Endpoint: func() (string, error) { return "https://10.0.0.1:2379", nil }, Log: zerolog.Nop(), Cluster: "prod",
 	}
 	if p.key, err = authority.Open(t.Context(), client, p.Key); err != nil {
 		t.Fatal(err)
@@ -250,14 +250,14 @@ func TestIssuer_RejectsAttack(t *testing.T) {
 
 		"root":                {p.prove("app@pod-1", "root"), http.StatusBadRequest, "for operators"},
 		"a name that is none": {p.prove("app@pod-1", "a b"), http.StatusBadRequest, "is not a name"},
-		"no user, and a role that is not allowed": {p.prove("batch@pod-1", ""), http.StatusForbidden, "is not admitted"},
+		"no user, and a role that is not allowed": {p.prove("batch@pod-1", ""), http.StatusForbidden, "is not admitted: an operator can do that with: etcd-appliance admit prod NAME --prefix"},
 		"no user, and the role root":              {p.prove("admin@pod-1", ""), http.StatusForbidden, "has the role root"},
 		"the user of another role":                {p.prove("app@pod-1", "app2"), http.StatusForbidden, "may not become the user app2, but only app"},
-		"a role that is not allowed":              {p.prove("batch@pod-1", "app"), http.StatusForbidden, "may not become"},
+		"a role that is not allowed":              {p.prove("batch@pod-1", "app"), http.StatusForbidden, "may not become the user app: an operator can allow it with: etcd-appliance admit prod app --role"},
 		"a role with the first letters of it":     {p.prove("ap@pod-1", "app"), http.StatusForbidden, "may not become"},
 		"a session that is named as the role":     {p.prove("batch@app", "app"), http.StatusForbidden, "may not become"},
 		"a user with the role root":               {p.prove("admin@pod-1", "admin"), http.StatusForbidden, "has the role root"},
-		"a user that does not exist":              {p.prove("lost@pod-1", "lost"), http.StatusForbidden, "admit lost --prefix"},
+		"a user that does not exist":              {p.prove("lost@pod-1", "lost"), http.StatusForbidden, "admit prod lost --prefix"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if status, text := p.ask(tt.request); status != tt.status || !strings.Contains(text, tt.want) {

@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
@@ -25,7 +26,8 @@ func issueCertificates(ctx context.Context, c *config.Config, clients *awsclient
 	etcd := newClient(c.TLS.LateClient())
 	defer etcd.Close()
 	handler := &issuer.Issuer{
-		STS: clients.STS, KMS: clients, Key: c.TLS.SigningKey(), CA: c.TLS.Clients.CA, Etcd: etcd, Log: log,
+		Cluster: cmp.Or(c.ClusterName, "CLUSTER"),
+		STS:     clients.STS, KMS: clients, Key: c.TLS.SigningKey(), CA: c.TLS.Clients.CA, Etcd: etcd, Log: log,
 		Endpoint: func() (string, error) { return ownEndpoint(c) }, Register: register{etcd.Etcd},
 	}
 	told := ""
