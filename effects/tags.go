@@ -102,9 +102,9 @@ const (
 // applyEncryptionTags applies the tags of the group for TLS. An invalid tag changes nothing. The
 // other members may read a change later.
 func (e *Effects) applyEncryptionTags(tags []asgtypes.TagDescription) {
+	keysBefore, before := e.keys, e.facts.PlainHTTP
 	e.note(states.TagInvalid, "tag "+KeyTag+" of the group", e.applyKey(tagOf(tags, KeyTag)), false)
 	var err error
-	before := e.facts.PlainHTTP
 	switch value := tagOf(tags, PlainHTTPTag); value {
 	case "":
 		e.facts.PlainHTTP = states.Unknown
@@ -113,7 +113,7 @@ func (e *Effects) applyEncryptionTags(tags []asgtypes.TagDescription) {
 	default:
 		err = fmt.Errorf("ignored: %q is neither %s nor %s", value, PlainHTTPAllowed, PlainHTTPClosed)
 	}
-	if e.facts.PlainHTTP != before {
+	if e.keys != keysBefore || e.facts.PlainHTTP != before {
 		e.facts.WantedSince, e.facts.WantedWithin = e.Now(), e.TagEvery
 	}
 	e.note(states.TagInvalid, "tag "+PlainHTTPTag+" of the group", err, false)

@@ -142,3 +142,18 @@ func TestTags_AreReadOftenWhileAnnounced(t *testing.T) {
 		}
 	}
 }
+
+// The leader counts its wait for the followers from that time.
+func TestKeyTag_StartsTheWaitForOthers(t *testing.T) {
+	r := newRig(t, func(_ *rig, o *Options) { o.Key, o.Authority, o.TagEvery = "old", stubAuthority{"old"}, time.Minute })
+	tags := []asgtypes.TagDescription{{Key: aws.String(KeyTag), Value: aws.String("old new")}}
+	r.pass(time.Hour)
+	changed := r.Now()
+	for range 2 {
+		r.applyEncryptionTags(tags)
+		if !r.facts.WantedSince.Equal(changed) || r.facts.WantedWithin != time.Minute {
+			t.Errorf("wanted since %s, all within %s; want %s and a minute", r.facts.WantedSince, r.facts.WantedWithin, changed)
+		}
+		r.pass(time.Second)
+	}
+}

@@ -10,7 +10,7 @@ type Observation struct {
 	Self          Self           // the ID and address of this instance
 	Wanted        MinorVersion   // the minor this instance is configured to run
 	Exact         Version        // the exact version, if the configuration names one; else unknown
-	WantedSince   time.Time      // when Wanted or Exact was last configured
+	WantedSince   time.Time      // when Wanted, Exact, Trust or PlainHTTP was last configured
 	WantedWithin  time.Duration  // how much later other instances may read the same setting
 	Servers       []MinorVersion // the minors whose servers are installed here, ascending
 	Patches       []Version      // the versions of those servers, as far as known
