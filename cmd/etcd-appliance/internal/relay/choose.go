@@ -47,7 +47,11 @@ func (c *Command) choose(ctx context.Context) (*candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	all := make([]*candidate, len(c.Instances))
-	clusterview.Parallel(len(all), func(i int) { all[i] = c.probe(ctx, c.Instances[i]) })
+	clusterview.Parallel(len(all), func(i int) {
+		if all[i] = c.probe(ctx, c.Instances[i]); c.isBestPossible(all[i]) {
+			time.AfterFunc(3*time.Second, cancel) // an older instance that responds as well still wins the tie
+		}
+	})
 	usable := slices.DeleteFunc(slices.Clone(all), func(one *candidate) bool { return one.err != nil })
 	if len(usable) == 0 {
 		for _, one := range all {
@@ -65,6 +69,11 @@ func (c *Command) choose(ctx context.Context) (*candidate, error) {
 		}
 	}
 	return slices.MaxFunc(usable, func(a, b *candidate) int { return slices.Compare(c.Needs.rank(a), c.Needs.rank(b)) }), nil
+}
+
+// isBestPossible reports whether no instance can rank above a candidate.
+func (c *Command) isBestPossible(one *candidate) bool {
+	return !c.Resumes && c.Needs == Needs{} && one.Ready && !one.Terminating
 }
 
 func (c *Command) probe(ctx context.Context, instance string) *candidate {

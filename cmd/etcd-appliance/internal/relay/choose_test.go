@@ -1,9 +1,14 @@
 package relay
 
 import (
+	"context"
+	"encoding/base64"
 	"encoding/json"
+	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestRank_AvoidsAnInstanceThatIsTerminating(t *testing.T) {
@@ -15,5 +20,35 @@ func TestRank_AvoidsAnInstanceThatIsTerminating(t *testing.T) {
 	}
 	if a, b := (Needs{}).rank(&leaving), (Needs{}).rank(&staying); slices.Compare(a, b) >= 0 {
 		t.Errorf("the terminating instance ranks %v, and the other %v", a, b)
+	}
+}
+
+func TestChoose_WaitsForDeadInstanceOnlyIfItCouldBeBetter(t *testing.T) {
+	for name, c := range map[string]struct {
+		command Command
+		status  string
+		want    time.Duration
+	}{
+		"any serving member":    {Command{}, `{"ready": true}`, 3 * time.Second},
+		"none serves":           {Command{}, `{"ready": false}`, 30 * time.Second},
+		"it is terminating":     {Command{}, `{"ready": true, "terminating": true}`, 30 * time.Second},
+		"the newest data":       {Command{Needs: Needs{Newest: true}}, `{"ready": true}`, 30 * time.Second},
+		"it may be running yet": {Command{Resumes: true}, `{"ready": true}`, 30 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c.command.Instances, c.command.HasNoData, c.command.Err = []string{"dead", "alive"}, true, io.Discard
+			c.command.Shell = func(ctx context.Context, id, _ string) (string, error) {
+				if id == "dead" {
+					<-ctx.Done()
+					return "", ctx.Err()
+				}
+				return plainMark + "clock 1\ndaemon " + base64.StdEncoding.EncodeToString(compress([]byte(c.status))) + "\n", nil
+			}
+			begun := time.Now()
+			got, err := c.command.choose(t.Context())
+			if took := time.Since(begun); err != nil || got.instance != "alive" || took != c.want {
+				t.Errorf("%s: got %+v, %v after %s, want the living one after %s", name, got, err, took, c.want)
+			}
+		})
 	}
 }

@@ -44,14 +44,22 @@ func commandLine(script string) string {
 	return `sh -c "$(echo ` + base64.StdEncoding.EncodeToString(compress([]byte(script))) + ` | base64 -d | gzip -d)"`
 }
 
+// silence is the end of a wait for an instance. Its text leaves out how the context has ended.
+type silence struct{ cause error }
+
+func (silence) Error() string   { return "its SSM Agent does not respond" }
+func (s silence) Unwrap() error { return s.cause }
+
 func result(ctx context.Context, settings aws.Config, in *ssm.GetCommandInvocationInput) (string, error) {
 	for {
 		select {
 		case <-ctx.Done():
-			return "", fmt.Errorf("its SSM Agent does not respond: %w", ctx.Err())
 		case <-time.After(500 * time.Millisecond):
 		}
 		out, err := ssm.NewFromConfig(settings).GetCommandInvocation(ctx, in)
+		if err != nil && ctx.Err() != nil {
+			return "", silence{ctx.Err()}
+		}
 		if _, isEarly := errors.AsType[*types.InvocationDoesNotExist](err); isEarly { // the API is eventually consistent
 			continue
 		} else if err != nil {
