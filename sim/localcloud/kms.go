@@ -10,9 +10,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 
@@ -39,7 +41,7 @@ type signingKey struct {
 type kmsRequest struct {
 	KeyId, KeySpec, KeyUsage, AliasName, TargetKeyId, MessageType, SigningAlgorithm string
 	Message                                                                         []byte
-	Policy, Description                                                             string
+	Policy, Description, Marker                                                     string
 	BypassPolicyLockoutSafetyCheck                                                  bool
 
 	principal string // the caller's role
@@ -55,7 +57,7 @@ func (m *keyManagement) serve(region, principal string) http.Handler {
 	actions := map[string]func(string, *kmsRequest) (any, error){
 		"CreateKey": m.createKey, "CreateAlias": m.createAlias, "UpdateAlias": m.updateAlias, "GetPublicKey": m.publicKey, "Sign": m.sign,
 		"DescribeKey": m.describeKey, "GetKeyPolicy": m.keyPolicy, "PutKeyPolicy": m.putKeyPolicy, "DeleteAlias": m.deleteAlias,
-		"ListAliases": m.listAliases, "ScheduleKeyDeletion": m.scheduleDeletion,
+		"ListAliases": m.listAliases, "ListKeys": m.listKeys, "ScheduleKeyDeletion": m.scheduleDeletion,
 		"DisableKey": func(region string, in *kmsRequest) (any, error) { return m.enable(region, in, false) },
 		"EnableKey":  func(region string, in *kmsRequest) (any, error) { return m.enable(region, in, true) },
 	}
@@ -182,6 +184,16 @@ func (m *keyManagement) listAliases(region string, in *kmsRequest) (any, error) 
 		}
 	}
 	return map[string]any{"Aliases": list}, err
+}
+
+// listKeys returns one key on each page, which KMS may do.
+func (m *keyManagement) listKeys(region string, in *kmsRequest) (any, error) {
+	for _, arn := range slices.Sorted(maps.Keys(m.keys)) {
+		if strings.Contains(arn, ":"+region+":") && arn > in.Marker {
+			return map[string]any{"Keys": []map[string]string{{"KeyId": path.Base(arn), "KeyArn": arn}}, "Truncated": true, "NextMarker": arn}, nil
+		}
+	}
+	return struct{}{}, nil
 }
 
 func (m *keyManagement) scheduleDeletion(region string, in *kmsRequest) (any, error) {

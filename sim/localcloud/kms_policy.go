@@ -79,11 +79,11 @@ func checkNewPolicy(in *kmsRequest) error {
 // authorize checks a request against the policy of each key that it concerns, and against IAM for
 // what has no policy (https://docs.aws.amazon.com/kms/latest/developerguide/alias-access.html).
 func (m *keyManagement) authorize(region, action string, in *kmsRequest) error {
-	if action == "CreateKey" || strings.Contains(action, "Alias") {
+	if action == "CreateKey" || action == "ListKeys" || strings.Contains(action, "Alias") {
 		if !in.hasIAMPermission() {
 			return in.denied(action, "*", "because no identity-based policy allows the kms:"+action+" action")
 		}
-		if action == "ListAliases" {
+		if strings.HasPrefix(action, "List") {
 			return nil
 		}
 	}

@@ -199,7 +199,7 @@ func (c *recordedCall) forJSON() []Request {
 		if len(in.Tags) > 0 {
 			return []Request{r, {Action: "kms:TagResource", Resource: "*", Context: r.Context}}
 		}
-	case c.service == "kms" && action != "ListAliases":
+	case c.service == "kms" && action != "ListAliases" && action != "ListKeys":
 		c.kms.mu.Lock()
 		defer c.kms.mu.Unlock()
 		arn, key, err := c.kms.find(c.region, cmp.Or(in.KeyID, in.AliasName))

@@ -86,7 +86,10 @@ func createKey(s *Stack, id string) (attributes, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &kms.CreateKeyInput{KeySpec: kmstypes.KeySpec(aws.ToString(p.text("KeySpec"))), KeyUsage: kmstypes.KeyUsageType(aws.ToString(p.text("KeyUsage")))}
+	in := &kms.CreateKeyInput{
+		KeySpec: kmstypes.KeySpec(aws.ToString(p.text("KeySpec"))), KeyUsage: kmstypes.KeyUsageType(aws.ToString(p.text("KeyUsage"))),
+		Description: p.text("Description"),
+	}
 	in.Policy = aws.String(defaultstack.KeyPolicy)
 	if policy, err := json.Marshal(p["KeyPolicy"]); err == nil && s.suffix != "" {
 		in.Policy = aws.String(string(policy))

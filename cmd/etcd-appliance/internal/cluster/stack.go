@@ -32,9 +32,14 @@ import (
 // GroupPrefix and the name of a cluster are the name of its group in the templates.
 const GroupPrefix = "etcd-cluster-"
 
+// KeyDescription is the description that the templates give to the CA key of a cluster.
+func KeyDescription(cluster string) string {
+	return "Certificate authority of the etcd cluster " + cluster
+}
+
 // RotatedKeyDescription marks a CA key that rekey has created for a cluster, so that a purge may delete it.
 func RotatedKeyDescription(cluster string) string {
-	return "Certificate authority of the etcd cluster " + cluster + ", created by rekey"
+	return KeyDescription(cluster) + ", created by rekey"
 }
 
 // IsDenied reports whether AWS has refused a request for lack of a permission.

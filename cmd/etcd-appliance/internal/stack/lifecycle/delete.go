@@ -36,7 +36,8 @@ type deletion struct {
 	group *group
 	left  retained
 
-	overrides parameters // see overridesOf
+	overrides  parameters // see overridesOf
+	formerKeys []string   // that rekey has replaced. Another cluster may use them, so no purge deletes them
 }
 
 // Delete deletes a cluster.
@@ -53,6 +54,11 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 	}
 	if d.left, err = s.existing(ctx, d.stack.retained()); err != nil {
 		return err
+	}
+	if d.left.key != "" {
+		if d.formerKeys, err = s.otherKeys(ctx, d.left); err != nil {
+			return err
+		}
 	}
 	if d.stack.is("DELETE_COMPLETE") && !r.Purge {
 		if d.overrides, err = s.storedOverrides(ctx, d.stack, d.left.zone); err != nil {
@@ -182,6 +188,9 @@ func (d *deletion) showRetained(verb func(resource string) string) {
 			d.Show(verb(r[0]), "%s", r[1])
 		}
 	}
+	for _, key := range d.formerKeys {
+		d.Show("Keeps", "the former CA key %s", key)
+	}
 }
 
 func (d *deletion) apply(ctx context.Context) error {
@@ -226,9 +235,9 @@ func (d *deletion) apply(ctx context.Context) error {
 	return nil
 }
 
-// distrustRole removes the deleted role from the stack's key, and from the one that rekey has put in its place.
+// distrustRole removes the deleted role from the stack's key, and from those before and after it in a rotation.
 func (d *deletion) distrustRole(ctx context.Context) error {
-	for _, key := range []string{d.left.key, d.overrides["AuthorityKeyArn"]} {
+	for _, key := range append([]string{d.left.key, d.overrides["AuthorityKeyArn"]}, d.formerKeys...) {
 		switch err := d.distrust(ctx, d.stack, key); {
 		case hasCode(err, "AccessDeniedException"): // no other attempt would succeed, and --purge must stay possible
 			d.say("warning: remove the role %s from the policy of the CA key (%v): "+docs.Pages+"security.md#the-key-of-a-deleted-cluster", d.stack.resources["Role"], err)

@@ -3,6 +3,15 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/kms"
+	kmstypes "github.com/aws/aws-sdk-go-v2/service/kms/types"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 )
 
 // KeyOwner is the stack of a cluster, as rekey sees it.
@@ -29,4 +38,29 @@ func (o KeyOwner) Key(ctx context.Context) (string, error) {
 // SetKey updates the stack, without a prompt.
 func (o KeyOwner) SetKey(ctx context.Context, arn string) error {
 	return o.Session.Update(ctx, &Request{Name: o.Name, Set: []string{"AuthorityKeyArn=" + arn}, isConfirmed: true})
+}
+
+// otherKeys returns the ARNs of the CA keys that were created for a cluster, besides its current one.
+// After a rotation only their descriptions tell. It skips what the caller may not read.
+func (s *Session) otherKeys(ctx context.Context, r retained) (arns []string, err error) {
+	descriptions := []string{cluster.KeyDescription(r.cluster), cluster.RotatedKeyDescription(r.cluster)}
+	in := &kms.ListKeysInput{}
+	err = pages(&in.Marker, func() (*string, error) {
+		out, err := kms.NewFromConfig(s.aws).ListKeys(ctx, in)
+		if hasCode(err, "AccessDeniedException") {
+			return nil, nil
+		} else if err != nil {
+			return nil, fmt.Errorf("list the keys: %w", err)
+		}
+		keys, errs := make([]*kmstypes.KeyMetadata, len(out.Keys)), make([]error, len(out.Keys))
+		clusterview.Parallel(len(keys), func(i int) { keys[i], errs[i] = s.key(ctx, aws.ToString(out.Keys[i].KeyArn)) })
+		for _, key := range keys {
+			isKept := key != nil && key.KeyState != kmstypes.KeyStatePendingDeletion
+			if isKept && aws.ToString(key.Arn) != r.key && slices.Contains(descriptions, aws.ToString(key.Description)) {
+				arns = append(arns, aws.ToString(key.Arn))
+			}
+		}
+		return out.NextMarker, errors.Join(slices.DeleteFunc(errs, cluster.IsDenied)...)
+	})
+	return arns, err
 }

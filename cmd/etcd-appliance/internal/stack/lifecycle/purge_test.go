@@ -7,7 +7,11 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/effects"
 )
 
 func TestPurge_DeletesAllVersionsAndWhatTheStackHasLeft(t *testing.T) {
@@ -54,4 +58,27 @@ func TestPurge_WarnsIfTheKeyPolicyCannotBeChanged(t *testing.T) {
 	defer server.Close()
 	t.Setenv("AWS_ENDPOINT_URL", server.URL)
 	d.expect(d.delete(Deletion{Purge: true}), "warning: remove the role prod-Role.*deleted and purged")
+}
+
+func TestDelete_RemovesTheRoleFromFormerKeys(t *testing.T) {
+	d := newDesk(t)
+	d.running("OperatorRole=")
+	first := d.stack().retained().key
+	copyKey := func(description string) string {
+		out, err := kms.NewFromConfig(d.session.aws).CreateKey(t.Context(), &kms.CreateKeyInput{
+			KeySpec: "RSA_2048", KeyUsage: "SIGN_VERIFY", Policy: aws.String(d.keyPolicy(first)), Description: &description,
+		})
+		d.must(err)
+		return *out.KeyMetadata.Arn
+	}
+	second, third := copyKey(cluster.RotatedKeyDescription("prod")), copyKey(cluster.RotatedKeyDescription("prod"))
+	foreign := copyKey(cluster.RotatedKeyDescription("prod-2"))
+	d.tag(effects.KeyTag, idOf(third))
+	d.must(KeyOwner{Session: &d.session, Name: "prod"}.SetKey(t.Context(), third))
+	d.expect(d.delete(Deletion{Purge: true}), "Keeps +the former CA key .*purged.\n[^\n]*former[^\n]*\n(  aws kms [^\n]*("+idOf(first)+"|"+idOf(second)+")\n){2}$")
+	for key, want := range map[string]bool{first: false, second: false, third: false, foreign: true} {
+		if policy := d.keyPolicy(key); strings.Contains(policy, "prod-Role-") != want {
+			t.Errorf("the policy of %s names the role: %t, want %t", key, !want, want)
+		}
+	}
 }
