@@ -100,7 +100,7 @@ func Silence(instance string) Report {
 
 // Unreachable returns the report for an instance in service that is no member and does not respond.
 func Unreachable(instance string) Report {
-	text := instance + " is in service, but is not a member and does not respond: the group launches no replacement for it"
+	text := instance + " is in service, but is not a member and does not respond: it takes up a place in the group"
 	return Report{InstanceUnreachable, text, Remedy{Replace, instance}}
 }
 
