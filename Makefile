@@ -275,7 +275,7 @@ machine-test walk machine-rest: machines
 	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 12 $(if $(filter keep,$(MACHINES)),-timeout 0) $(SELECTED) $(TESTFLAGS) ./sim/localcloud/machine
 
 .PHONY: playground
-playground: build machines ## keep the cloud of the machines up until Ctrl-C, to type commands by hand (as root)
+playground: build machines $(ETCDCTL) ## keep the cloud of the machines up until Ctrl-C, to type commands by hand (as root)
 	go build $(TAGS) -o bin/playground ./sim/localcloud/machine/playground
 	bin/playground up $(or $(ARCHIVE),.cache/dist/etcd-appliance_*_linux_*.tar.gz)
 
