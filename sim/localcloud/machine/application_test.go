@@ -158,8 +158,10 @@ func (a *application) renewsTwice(t *testing.T) {
 
 func (a *application) raisesAlarm(t *testing.T) {
 	const warning = "certificate of the user web .* run (systemctl restart etcd-certificate-web)"
-	a.onHost(t, "exit 0", "systemctl stop etcd-certificate-web.timer")
-	a.awaitStatus(t, "^An application needs a new certificate")
+	a.onHost(t, "exit 0", "systemctl stop etcd-certificate-web.timer && systemctl start etcd-certificate-web") // a renewal may be running
+	// The daemons notice a renewal up to 10 s late, so they can first warn of the certificate before it.
+	end := sh(t, a.host, `date -u -d "$(openssl x509 -noout -enddate -in /etc/web/web.pem | cut -d= -f2)" '+%F %T'`)
+	a.awaitStatus(t, "(?s)^An application needs a new certificate.*user web (expires|has expired) at "+strings.TrimSpace(end))
 	out := a.types(t, "", 1, warning+".*etcd-appliance: an application needs", "status apps")
 	a.types(t, "", 0, `"changes": true`, "update apps --env ETCD_APPLIANCE_LOG_LEVEL=debug --json")
 	var reasons []string
