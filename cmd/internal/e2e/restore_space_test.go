@@ -3,9 +3,11 @@ package e2e
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,6 +67,7 @@ func TestRestore_FitsBesideKeptCopy(t *testing.T) {
 		return err
 	})
 	// The first restore leaves the kept copy. etcd's log does not shrink with the volume, so only its newest file stays.
+	awaitNoTemporaryFiles(ctx, t, dir)
 	c.says(here, "restore --cluster --yes", "The cluster is restored")
 	logs, _ := filepath.Glob(filepath.Join(dir, here.ID, "data", "kept", "*", "etcd", "member", "wal", "*.wal"))
 	for _, name := range logs[:len(logs)-1] {
@@ -93,4 +96,24 @@ func TestRestore_FitsBesideKeptCopy(t *testing.T) {
 	if got := len(c.keys(here)); got != keys {
 		t.Errorf("%d of %d keys", got, keys)
 	}
+}
+
+// awaitNoTemporaryFiles waits for the end of the daemon's snapshots and verifications, which a burst
+// of writes causes. Their files have no name, and one can follow another.
+func awaitNoTemporaryFiles(ctx context.Context, t *testing.T, dir string) {
+	t.Helper()
+	lastSeen := time.Now()
+	eventually(ctx, t, func() error {
+		descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+		for _, fd := range descriptors {
+			if file, _ := os.Readlink(fd); strings.HasPrefix(file, dir) && strings.HasSuffix(file, " (deleted)") {
+				lastSeen = time.Now()
+				return fmt.Errorf("%s is open", file)
+			}
+		}
+		if time.Since(lastSeen) < 3*time.Second {
+			return errors.New("a temporary file was open a moment ago")
+		}
+		return nil
+	})
 }
