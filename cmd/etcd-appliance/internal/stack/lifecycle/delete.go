@@ -36,8 +36,8 @@ type deletion struct {
 	group *group
 	left  retained
 
-	overrides  parameters // see overridesOf
-	formerKeys []string   // that rekey has replaced. Another cluster may use them, so no purge deletes them
+	overrides parameters // see overridesOf
+	otherKeys []string   // from before or during a rotation. Another cluster may use them, so no purge deletes them
 }
 
 // Delete deletes a cluster.
@@ -56,7 +56,7 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		return err
 	}
 	if d.left.key != "" {
-		if d.formerKeys, err = s.otherKeys(ctx, d.left); err != nil {
+		if d.otherKeys, err = s.findOtherKeys(ctx, d.left); err != nil {
 			return err
 		}
 	}
@@ -188,8 +188,8 @@ func (d *deletion) showRetained(verb func(resource string) string) {
 			d.Show(verb(r[0]), "%s", r[1])
 		}
 	}
-	for _, key := range d.formerKeys {
-		d.Show("Keeps", "the former CA key %s", key)
+	for _, key := range d.otherKeys {
+		d.Show("Keeps", "the other CA key %s", key)
 	}
 }
 
@@ -237,7 +237,7 @@ func (d *deletion) apply(ctx context.Context) error {
 
 // distrustRole removes the deleted role from the stack's key, and from those before and after it in a rotation.
 func (d *deletion) distrustRole(ctx context.Context) error {
-	for _, key := range append([]string{d.left.key, d.overrides["AuthorityKeyArn"]}, d.formerKeys...) {
+	for _, key := range append([]string{d.left.key, d.overrides["AuthorityKeyArn"]}, d.otherKeys...) {
 		switch err := d.distrust(ctx, d.stack, key); {
 		case hasCode(err, "AccessDeniedException"): // no other attempt would succeed, and --purge must stay possible
 			d.say("warning: remove the role %s from the policy of the CA key (%v): "+docs.Pages+"security.md#the-key-of-a-deleted-cluster", d.stack.resources["Role"], err)

@@ -11,6 +11,7 @@ import (
 	kmstypes "github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 )
 
@@ -40,14 +41,15 @@ func (o KeyOwner) SetKey(ctx context.Context, arn string) error {
 	return o.Session.Update(ctx, &Request{Name: o.Name, Set: []string{"AuthorityKeyArn=" + arn}, isConfirmed: true})
 }
 
-// otherKeys returns the ARNs of the CA keys that were created for a cluster, besides its current one.
-// After a rotation only their descriptions tell. It skips what the caller may not read.
-func (s *Session) otherKeys(ctx context.Context, r retained) (arns []string, err error) {
+// findOtherKeys returns the ARNs of the CA keys that were created for a cluster, besides its current one.
+// Only their descriptions identify them. It skips the keys that the caller may not describe.
+func (s *Session) findOtherKeys(ctx context.Context, r retained) (arns []string, err error) {
 	descriptions := []string{cluster.KeyDescription(r.cluster), cluster.RotatedKeyDescription(r.cluster)}
 	in := &kms.ListKeysInput{}
 	err = pages(&in.Marker, func() (*string, error) {
 		out, err := kms.NewFromConfig(s.aws).ListKeys(ctx, in)
 		if hasCode(err, "AccessDeniedException") {
+			s.say("warning: without kms:ListKeys, the role stays in the policy of any former CA key: %ssecurity.md#the-key-of-a-deleted-cluster", docs.Pages)
 			return nil, nil
 		} else if err != nil {
 			return nil, fmt.Errorf("list the keys: %w", err)

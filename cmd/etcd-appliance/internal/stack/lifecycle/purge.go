@@ -36,10 +36,10 @@ func (d *deletion) purge(ctx context.Context) error {
 		}
 	}
 	d.say("\n%s is deleted and purged.", d.stack.name)
-	if len(d.formerKeys) > 0 {
-		d.say("Unless another cluster uses its former CA keys, delete them:")
+	if len(d.otherKeys) > 0 {
+		d.say("Unless another cluster uses its other CA keys, delete them:")
 	}
-	for _, key := range d.formerKeys {
+	for _, key := range d.otherKeys {
 		d.say("  aws kms schedule-key-deletion --key-id %s", idOf(key))
 	}
 	return nil

@@ -45,11 +45,21 @@ func TestPurge_KeepsForeignObjectsAndAReleaseInUse(t *testing.T) {
 }
 
 func TestPurge_WarnsIfTheKeyPolicyCannotBeChanged(t *testing.T) {
+	purgeWithout(t, "PutKeyPolicy", "warning: remove the role prod-Role.*deleted and purged")
+}
+
+func TestPurge_WarnsIfTheKeysCannotBeListed(t *testing.T) {
+	purgeWithout(t, "ListKeys", "warning: without kms:ListKeys.*deleted and purged")
+}
+
+// purgeWithout purges a cluster while KMS denies an action.
+func purgeWithout(t *testing.T, action, want string) {
+	t.Helper()
 	d := newDesk(t)
 	d.running(d.existingKey())
 	cloud := d.cloud.Handler()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if nameOf(r) == "TrentService.PutKeyPolicy" {
+		if nameOf(r) == "TrentService."+action {
 			http.Error(w, `{"__type": "AccessDeniedException"}`, http.StatusBadRequest)
 		} else {
 			cloud.ServeHTTP(w, r)
@@ -57,7 +67,7 @@ func TestPurge_WarnsIfTheKeyPolicyCannotBeChanged(t *testing.T) {
 	}))
 	defer server.Close()
 	t.Setenv("AWS_ENDPOINT_URL", server.URL)
-	d.expect(d.delete(Deletion{Purge: true}), "warning: remove the role prod-Role.*deleted and purged")
+	d.expect(d.delete(Deletion{Purge: true}), want)
 }
 
 func TestDelete_RemovesTheRoleFromFormerKeys(t *testing.T) {
@@ -75,7 +85,7 @@ func TestDelete_RemovesTheRoleFromFormerKeys(t *testing.T) {
 	foreign := copyKey(cluster.RotatedKeyDescription("prod-2"))
 	d.tag(effects.KeyTag, idOf(third))
 	d.must(KeyOwner{Session: &d.session, Name: "prod"}.SetKey(t.Context(), third))
-	d.expect(d.delete(Deletion{Purge: true}), "Keeps +the former CA key .*purged.\n[^\n]*former[^\n]*\n(  aws kms [^\n]*("+idOf(first)+"|"+idOf(second)+")\n){2}$")
+	d.expect(d.delete(Deletion{Purge: true}), "Keeps +the other CA key .*purged.\n[^\n]*other CA keys[^\n]*\n(  aws kms [^\n]*("+idOf(first)+"|"+idOf(second)+")\n){2}$")
 	for key, want := range map[string]bool{first: false, second: false, third: false, foreign: true} {
 		if policy := d.keyPolicy(key); strings.Contains(policy, "prod-Role-") != want {
 			t.Errorf("the policy of %s names the role: %t, want %t", key, !want, want)
