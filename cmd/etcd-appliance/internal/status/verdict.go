@@ -243,7 +243,7 @@ func (c count) String() string {
 		return text + fmt.Sprintf(" The health of %d is unknown.", c.unknown())
 	}
 	if c.healthy < c.wanted && c.healthy <= states.Quorum(c.voters) {
-		text += " Do not terminate any of them: if another one fails, clients cannot write."
+		text += " Do not terminate a healthy member: if another one fails, clients cannot write."
 	}
 	return text
 }
