@@ -102,7 +102,7 @@ const (
 // applyEncryptionTags applies the tags of the group for TLS. An invalid tag changes nothing. The
 // other members may read a change later.
 func (e *Effects) applyEncryptionTags(tags []asgtypes.TagDescription) {
-	keysBefore, before := e.keys, e.facts.PlainHTTP
+	keysBefore, plainBefore := e.keys, e.facts.PlainHTTP
 	e.note(states.TagInvalid, "tag "+KeyTag+" of the group", e.applyKey(tagOf(tags, KeyTag)), false)
 	var err error
 	switch value := tagOf(tags, PlainHTTPTag); value {
@@ -113,7 +113,7 @@ func (e *Effects) applyEncryptionTags(tags []asgtypes.TagDescription) {
 	default:
 		err = fmt.Errorf("ignored: %q is neither %s nor %s", value, PlainHTTPAllowed, PlainHTTPClosed)
 	}
-	if e.keys != keysBefore || e.facts.PlainHTTP != before {
+	if e.keys != keysBefore || e.facts.PlainHTTP != plainBefore {
 		e.facts.WantedSince, e.facts.WantedWithin = e.Now(), e.TagEvery
 	}
 	e.note(states.TagInvalid, "tag "+PlainHTTPTag+" of the group", err, false)

@@ -54,6 +54,7 @@ func result(ctx context.Context, settings aws.Config, in *ssm.GetCommandInvocati
 	for {
 		select {
 		case <-ctx.Done():
+			return "", silence{ctx.Err()}
 		case <-time.After(500 * time.Millisecond):
 		}
 		out, err := ssm.NewFromConfig(settings).GetCommandInvocation(ctx, in)
