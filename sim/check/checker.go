@@ -82,16 +82,17 @@ type daemon struct {
 
 // instance is what the checks remember of an instance.
 type instance struct {
-	stopped   bool          // its daemon stopped its server for an upgrade, and it has not served since
-	joins     bool          // its daemon has requested a member
-	released  bool          // its daemon has completed the termination
-	doomedBy  *world.Node   // whose daemon has caused its termination, until that has happened; nil if none has
-	healthy   bool          // its member was healthy at the last event
-	since     time.Duration // when that changed
-	before    time.Duration // how long the previous health had lasted
-	idleSince time.Duration // since when its server runs and does nothing for its cluster; zero if it does
-	signalled time.Duration // when its server was last asked to stop
-	capacity  capacity
+	stopped     bool          // its daemon stopped its server for an upgrade, and it has not served since
+	joins       bool          // its daemon has requested a member
+	released    bool          // its daemon has completed the termination
+	doomedBy    *world.Node   // whose daemon has caused its termination, until that has happened; nil if none has
+	abandonedBy *world.Node   // whose daemon has asked to abandon its launch; nil again if it enters service
+	healthy     bool          // its member was healthy at the last event
+	since       time.Duration // when that changed
+	before      time.Duration // how long the previous health had lasted
+	idleSince   time.Duration // since when its server runs and does nothing for its cluster; zero if it does
+	signalled   time.Duration // when its server was last asked to stop
+	capacity    capacity
 
 	rebootAt     time.Duration // when a daemon last had it rebooted
 	returnedFrom time.Duration // the last rebootAt after which its daemon has started

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -76,13 +77,19 @@ func (c *Checker) keepsEveryWrite() error {
 	lost, newest := c.writeOff()
 	for _, n := range c.world.Nodes {
 		seen := c.instance(n)
-		if !n.Terminated || seen.doomedBy == nil {
+		if seen.abandonedBy != nil {
+			if in, _ := c.world.Cloud.Instance(n.ID); in.Lifecycle == "InService" { // so the request had no effect
+				seen.abandonedBy = nil
+			}
+		}
+		by := cmp.Or(seen.doomedBy, seen.abandonedBy)
+		if !n.Terminated || by == nil {
 			continue
 		}
 		if lost > 0 {
-			return fmt.Errorf("%s has had %s terminated, with the last copy of %d acknowledged writes", seen.doomedBy, n, lost)
+			return fmt.Errorf("%s has had %s terminated, with the last copy of %d acknowledged writes", by, n, lost)
 		}
-		seen.doomedBy = nil
+		seen.doomedBy, seen.abandonedBy = nil, nil
 	}
 	if lost == 0 || c.excuses(faultDestroyedLastCopy, destroyed) {
 		return nil
@@ -109,13 +116,16 @@ func (c *Command) noteDoomed() {
 	d := c.daemon
 	for _, n := range d.world.Nodes {
 		in, _ := d.world.Cloud.Instance(n.ID)
-		isNamed := n.ID == c.instance && (c.name == replaceInstance || c.outcome == "ABANDON")
+		isNamed := n.ID == c.instance && c.name == replaceInstance
 		isReleased := n.ID == c.instance && n != d.node && c.hook == world.TerminatingHook
 		// With a capacity of 0, an operator has ordered the termination, and no launch replaces it.
 		group, _ := d.world.Cloud.Group(in.Group)
 		isReplaced := in.IsOutgoing() && group.Desired > 0 && c.launchesWithoutVote()
 		if in.State == awsfake.Running && (isNamed || isReleased || isReplaced) {
 			d.check.instance(n).doomedBy = d.node
+		}
+		if in.State == awsfake.Running && n.ID == c.instance && c.outcome == "ABANDON" {
+			d.check.instance(n).abandonedBy = d.node
 		}
 	}
 }
