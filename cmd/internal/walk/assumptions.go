@@ -207,7 +207,7 @@ func (s *seen) surplus() string {
 			return ""
 		}
 		which, protected := "the update's new instance", 0
-		if _, isOld := t[0].instances[gone[0].id]; isOld {
+		if slices.Contains(t[0].in("InService"), gone[0].id) { // the new one can be launching in the first sample
 			which = "an old member"
 		}
 		for _, i := range gone[0].before.instances {

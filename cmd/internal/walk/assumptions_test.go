@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -201,5 +202,17 @@ func TestHookOfDeadHost_IncludesTheNextStep(t *testing.T) {
 	}}
 	if got := s.hookOfDeadHost(); !strings.HasSuffix(got, "for up to 5m0s") {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestSurplus_KnowsNewInstanceInFirstSample(t *testing.T) {
+	for gone, want := range map[string]string{"i-new": "the update's new instance went first", "i-old": "an old member went first"} {
+		first := map[string]instance{"i-old": {state: "InService"}, "i-new": {state: "Pending:Wait"}}
+		second := maps.Clone(first)
+		delete(second, gone)
+		s := &seen{samples: []*sample{{step: "cancel", instances: first}, {step: "cancel", instances: second}}}
+		if got := s.surplus(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
