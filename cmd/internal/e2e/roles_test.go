@@ -32,7 +32,7 @@ func certificateByRole(ctx context.Context, t *testing.T, r *rig.Rig, member *cl
 	}
 	const role = "arn:aws:iam::" + awsfake.AccountID + ":role/web"
 	cert := []string{"cert", "--user=app", "--from=" + member.Address}
-	if out, err := command("web@pod-1", cert...); err == nil || !strings.Contains(out, "etcd-appliance admit app --role "+role) {
+	if out, err := command("web@pod-1", cert...); err == nil || !strings.Contains(out, "etcd-appliance admit releaseetcd app --role "+role) {
 		t.Errorf("a role that is not allowed: %v\n%s", err, out)
 	}
 	allow := []string{"--cluster-name=" + r.Options().Group, "--endpoints=" + member.Etcd.URL}
