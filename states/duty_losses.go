@@ -16,14 +16,14 @@ func (t *turn) checkLosses(v *verdict) {
 	if (!isRestorer && !leads) || t.hasCheckedLosses() {
 		return
 	}
-	c := CheckLosses{Cluster: r.Cluster(t.PeerTLS, t.PeerPort), Replaced: r.Replaced, Lost: r.continued()}
+	c := CheckLosses{Cluster: r.Cluster(t.PeerTLS, t.PeerPort), Replaced: last(r.Replaced, r.continued())}
 	if a := &t.Archive; isRestorer {
 		c.Revision = a.Restored
 		if a.HasOwnLog {
 			c.Survivor = t.Self.ID
 		}
 		if a.Unclaimed != 0 {
-			c.Replaced, c.Lost = []uint64{a.Unclaimed}, 1
+			c.Replaced = []uint64{a.Unclaimed}
 		}
 	}
 	switch check := &t.Aside.LossCheck; {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -157,14 +158,33 @@ func (r *ClaimRecord) sources() []uint64 {
 }
 
 // continued returns how many of the last replaced clusters the restore is meant to have every write
-// of. An operator who chooses an earlier point, or other data, has given up the later writes.
+// of, including those that its predecessor has left unchecked. An operator who chooses an earlier
+// point, or other data, has given up the later writes.
 func (r *ClaimRecord) continued() int {
-	lost := min(r.Restore.Lost, len(r.Replaced))
-	source := len(r.Replaced) - 1 - lost
+	n := min(r.Restore.Lost, len(r.Replaced))
+	source := len(r.Replaced) - 1 - n
 	if r.Restore.Revision == 0 && source >= 0 && r.Replaced[source] == r.Restore.Cluster {
-		return lost + 1
+		n++
 	}
-	return lost
+	_, mark, _ := strings.Cut(r.Token, uncheckedMark)
+	count, _, _ := strings.Cut(mark, "-")
+	if unchecked, err := strconv.Atoi(count); err == nil && n > 0 {
+		n = max(n, min(unchecked+1, len(r.Replaced)))
+	}
+	return n
+}
+
+// uncheckedMark follows the time in a token, with the number of clusters that the replaced cluster
+// had still to check for lost writes. Like [automatic], the mark cannot be a field.
+const uncheckedMark = "-unchecked_"
+
+// NextToken returns a token for the cluster that replaces the cluster of this claim.
+func (r *ClaimRecord) NextToken(name, instance string, at time.Time) string {
+	token := fmt.Sprintf("%s-%s-%d", name, instance, at.Unix())
+	if n := r.continued(); n > 0 {
+		token += uncheckedMark + strconv.Itoa(n)
+	}
+	return token
 }
 
 // replaces reports whether a cluster was replaced by that of the claim.

@@ -80,3 +80,26 @@ func TestNewClaim_NamesTheStackOfItsFounders(t *testing.T) {
 		}
 	}
 }
+
+// The claim stays restored until a leader has checked for losses, which a slow S3 can delay beyond
+// the next loss of the quorum.
+func TestRestoredOn_InheritsTheChecksThatAreStillDue(t *testing.T) {
+	recovered := func(old ClaimRecord, lost uint64) ClaimRecord {
+		token := old.NextToken("prod", "i-a", time.Unix(1767225600, 0)) + automatic
+		return old.RestoredOn(ClaimMember{ID: "i-a"}, token, Restore{Cluster: lost, Kept: true}, lost)
+	}
+	claim := ClaimRecord{Replaced: []uint64{9}}
+	for lost := range uint64(3) {
+		claim = recovered(claim, lost+1)
+		if got := claim.continued(); got != int(lost)+1 {
+			t.Errorf("%s is to check %d clusters", claim, got)
+		}
+	}
+	if !claim.IsAutomatic() || !isEarlierToken(claim.Token, "prod-i-a-1767225601") {
+		t.Errorf("the token %s hides its origin or time", claim.Token)
+	}
+	claim.Restore = Restore{} // the leader has checked
+	if claim = recovered(claim, 4); claim.continued() != 1 {
+		t.Errorf("%s is to check %d clusters", claim, claim.continued())
+	}
+}

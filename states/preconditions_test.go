@@ -109,7 +109,7 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		return unless(hasFlushed && (ends || isReplaced), "its server may run again, or its database lacks writes")
 	case CheckLosses:
 		r := &o.Claim.Record
-		return unless(o.Archive.Configured && len(r.Replaced) > 0 && c.Lost > 0 && c.Lost <= len(c.Replaced), "no cluster is replaced")
+		return unless(o.Archive.Configured && len(r.Replaced) > 0 && len(c.Replaced) > 0, "no cluster is replaced")
 	case CreateClaim, UpdateClaim:
 		if c, update := c.(UpdateClaim); update && c.New.Restore.Kept {
 			return refusedRecovery(o, s, c)

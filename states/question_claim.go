@@ -1,7 +1,6 @@
 package states
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -141,7 +140,7 @@ const approvedReason = "the restored data is approved: restarting etcd, so that 
 func (t *turn) newToken() string { return t.tokenAt(t.Now) }
 
 func (t *turn) tokenAt(at time.Time) string {
-	return fmt.Sprintf("%s-%s-%d", t.Name, t.Self.ID, at.Unix())
+	return t.Claim.Record.NextToken(t.Name, t.Self.ID, at)
 }
 
 // isEarlierToken reports whether both tokens have a time, and the first is from before the second.

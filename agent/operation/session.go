@@ -143,7 +143,7 @@ func (s *session) current(found uint64) uint64 {
 
 // newToken returns the token for a cluster that starts on an instance.
 func (s *session) newToken(instance string) string {
-	return fmt.Sprintf("%s-%s-%d", s.Name, instance, s.Clock.Now().Unix())
+	return s.claim.NextToken(s.Name, instance, s.Clock.Now())
 }
 
 // A command that waits looks every pollInterval, and asks AWS every claimRounds times.

@@ -61,49 +61,44 @@ type Successor struct {
 	Started  time.Time // when it was first known to have replaced them
 }
 
-// NoteLosses stores a [Loss] for each of the last n replaced clusters, unless the archive proves
-// that the successor has all of its acknowledged writes. A cluster that was never archived has not
-// done that for its own predecessor, so the check then goes further back.
-func NoteLosses(ctx context.Context, store Store, replaced []uint64, n int, next Successor) error {
+// NoteLosses stores a [Loss] for each replaced cluster, unless the archive proves that a later
+// cluster has all of its acknowledged writes. The list begins with the oldest cluster.
+func NoteLosses(ctx context.Context, store Store, replaced []uint64, next Successor) error {
+	later := []uint64{next.Cluster}
 	for _, cluster := range slices.Backward(replaced) {
-		if n <= 0 {
-			break
-		}
-		isArchived, err := noteLoss(ctx, store, cluster, next)
-		if err != nil {
+		if err := noteLoss(ctx, store, cluster, next, later); err != nil {
 			return fmt.Errorf("cluster %s: %w", ClusterID(cluster), err)
 		}
-		if isArchived || n > 1 {
-			n--
-		}
-		next.Survivor = "" // the survivor was a member of the last cluster only
+		later = append(later, cluster)
+		// The last cluster's own writes raise the revision, so it proves nothing about earlier ones.
+		next.Revision, next.Survivor = 0, ""
 	}
 	return nil
 }
 
-func noteLoss(ctx context.Context, store Store, cluster uint64, next Successor) (isArchived bool, err error) {
+func noteLoss(ctx context.Context, store Store, cluster uint64, next Successor, later []uint64) error {
 	finals, err := readFinalStates(ctx, store, cluster)
-	proof := proofName(cluster, next.Cluster)
-	if err != nil || slices.Contains(finals.proofs, proof) {
-		return true, err
+	hasProof := func(successor uint64) bool { return slices.Contains(finals.proofs, proofName(cluster, successor)) }
+	if err != nil || slices.ContainsFunc(later, hasProof) {
+		return err
 	}
 	end, err := lastPlan(ctx, store, Target{Cluster: ClusterID(cluster)})
 	if err != nil {
-		return false, err
+		return err
 	}
 	if finals.prove(next, end) {
-		return true, createIfAbsent(ctx, store, proof, strings.NewReader(""))
+		return createIfAbsent(ctx, store, proofName(cluster, next.Cluster), strings.NewReader(""))
 	}
 	loss := Loss{Cluster: cluster, Until: next.Started.UTC().Truncate(time.Second).Add(time.Second)}
 	if end != nil {
 		if loss.Revision, loss.From, err = end.reachOf(ctx, next); err != nil {
-			return false, err
+			return err
 		}
 	}
 	if next.Survivor != "" { // its log can be ahead of the archive
 		loss.Revision = next.Revision
 	}
-	return end != nil, createJSON(ctx, store, noticesDir+loss.Name()+folderSuffix, loss)
+	return createJSON(ctx, store, noticesDir+loss.Name()+folderSuffix, loss)
 }
 
 // prove reports whether the successor has all that the voters have applied. The end of the

@@ -38,7 +38,7 @@ func (b *bench) endWith(members string) (last int64) {
 func (b *bench) noteLosses(replaced []uint64, next Successor) {
 	b.Helper()
 	next.Cluster, next.Started = 0xd1, time.Now()
-	if err := NoteLosses(b.Context(), b.store, replaced, 1, next); err != nil {
+	if err := NoteLosses(b.Context(), b.store, replaced, next); err != nil {
 		b.Fatal(err)
 	}
 }
@@ -64,8 +64,8 @@ func TestNoteLosses_NotesUnlessFinalStatesProveEveryWrite(t *testing.T) {
 		t.Run(c.what, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				last := b.endWith(c.members)
-				b.noteLosses([]uint64{0xb1, 0xc1}, Successor{Revision: last + c.restored, Survivor: c.survivor})
-				b.noteLosses([]uint64{0xb1, 0xc1}, Successor{}) // the next leader knows less
+				b.noteLosses([]uint64{0xc1}, Successor{Revision: last + c.restored, Survivor: c.survivor})
+				b.noteLosses([]uint64{0xc1}, Successor{}) // the next leader knows less
 				if c.isProven {
 					b.expectNotices()
 				} else {
@@ -100,11 +100,21 @@ func TestNoteLosses_WindowBeginsWhereTheSuccessorIsComplete(t *testing.T) {
 	}
 }
 
-// A cluster that could not reach S3 has left nothing, not even the notice for its predecessor.
-func TestNoteLosses_GoesBackToTheLastArchivedCluster(t *testing.T) {
+func TestNoteLosses_KeepsTheProofOfAClusterInBetween(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.endWith("")
-		b.noteLosses([]uint64{0xb1, 0xc1, 0xc2}, Successor{})
+		b.noteLosses([]uint64{0xc1}, Successor{Revision: b.endWith("a b c")})
+		if err := NoteLosses(b.Context(), b.store, []uint64{0xc1, 0xd1}, Successor{Cluster: 0xe1, Started: time.Now()}); err != nil {
+			b.Fatal(err)
+		}
+		b.expectNotices("lost-00000000000000d1")
+	})
+}
+
+// The cluster in between has started without two writes, and has then written beyond their revisions.
+func TestNoteLosses_RevisionOfALaterClusterProvesNothing(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		last := b.endWith("a b c+2")
+		b.noteLosses([]uint64{0xc1, 0xc2}, Successor{Revision: last + 50, Survivor: "x"})
 		b.expectNotices("lost-00000000000000c1", "lost-00000000000000c2")
 		if i := slices.IndexFunc(b.store.names(), func(name string) bool { return !IsObject(name) }); i >= 0 {
 			b.Errorf("a purge would leave %s", b.store.names()[i])

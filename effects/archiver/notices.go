@@ -97,7 +97,7 @@ type noticeRead struct {
 func (n *noticeRead) run(ctx context.Context) {
 	if c := &n.check; c.Cluster != 0 {
 		next := archive.Successor{Cluster: c.Cluster, Revision: c.Revision, Survivor: c.Survivor, Started: n.started}
-		if n.err = archive.NoteLosses(ctx, n.Store, c.Replaced, c.Lost, next); n.err != nil {
+		if n.err = archive.NoteLosses(ctx, n.Store, c.Replaced, next); n.err != nil {
 			n.earlierErr = n.err
 			return
 		}
