@@ -30,8 +30,8 @@ func (t *turn) checkLosses(v *verdict) {
 	case check.Cluster != c.Cluster:
 		v.commands = append(v.commands, c)
 	case leads && (check.Error != "" || t.Now.Sub(check.Started) > 2*medium):
-		text := "writes from before the restore may be missing, and the archive does not show whether: "
-		v.advise(WritesMissing, text+cmp.Or(check.Error, "it is still being read"), Remedy{Action: Correct})
+		text := "writes from before the restore may be missing, and the archive is not checked yet: "
+		v.advise(WritesMissing, text+cmp.Or(check.Error, "the check is still running"), Remedy{Action: Correct})
 	}
 }
 

@@ -15,7 +15,7 @@ type Archive struct {
 	Finished   bool      // the archive contains everything that the stopped server of this instance had at Started
 	Old        int64     // the revision of a full snapshot that is old enough to compact the cluster up to it; 0 if there is none
 
-	Gaps     string    // which revisions are missing, unless an operator has accepted that
+	Gaps     string    // describes the gaps that no operator has accepted
 	Resumed  time.Time // the time of the first snapshot after the last gap; zero if there is no such snapshot
 	IsBroken bool      // no snapshot follows the last gap yet
 

@@ -39,9 +39,9 @@ shown, so narrow them with --since and --until first. Both include their second.
 With only --until, the changes of the 24 hours before it are shown. restore
 --at goes back to just before a time that is shown.
 
-The changes come from the archive, so they include those from before a restore,
-and those of a deleted cluster. Times are in UTC. A change that was archived
-late, as after an outage, has two times: it was written between them.`,
+The changes come from the archive, so they reach back beyond a restore, and
+outlast a deleted cluster. Times are in UTC. A change that was archived late, as
+after an outage, has two times: it was written between them.`,
 		Example: "  etcd-appliance history prod /app/database\n  etcd-appliance history prod --prefix /app/ --since 90m\n" +
 			"  etcd-appliance history prod --prefix /app/ --since '2026-12-17 10:32:05' --until '2026-12-17 10:32:05'",
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -81,7 +81,7 @@ func (s *source) unknown() string {
 	case len(voters) == 0:
 		return "the newest data does not name the voters of its cluster"
 	case 2*read <= len(voters):
-		return fmt.Sprintf("the data of only %d of %d voters was read, and not that of %s", read, len(voters), strings.Join(unread, ", "))
+		return fmt.Sprintf("only %d of %d voters were read; the data of %s is missing", read, len(voters), strings.Join(unread, ", "))
 	}
 	return ""
 }

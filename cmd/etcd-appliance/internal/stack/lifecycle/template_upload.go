@@ -12,8 +12,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 )
 
-// CloudFormation accepts 51,200 bytes of a template in a request, and 1 MB from S3. It keeps a copy
-// of what it has read, so the object is needed only for that request.
+// CloudFormation accepts 51,200 bytes of a template in a request, and 1 MB from S3. The stack keeps
+// a copy of the template, so the object is needed only during the request.
 
 // uploadedTemplate is what a command has put into S3 for CloudFormation.
 type uploadedTemplate struct {
@@ -50,8 +50,8 @@ func (s *Session) uploadTemplate(ctx context.Context, t *template, p parameters)
 	return u, err
 }
 
-// removeTemplate deletes the object, and a bucket that was created only for it. S3 refuses to delete
-// a bucket that has got a release since. What is left does no harm, and delete --purge removes it.
+// removeTemplate deletes the object, and a bucket that was created only for the template. S3 refuses
+// to delete a bucket that has received a release since. Leftovers are harmless until delete --purge.
 func (s *Session) removeTemplate(ctx context.Context, u uploadedTemplate) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
