@@ -95,7 +95,7 @@ func newAccount(t *testing.T, voters int32) *account {
 		a.voters = append(a.voters, h.ID)
 		must(t, archive.RecordVolumes(t.Context(), bucket, archive.MemberVolumes{Cluster: lostCluster, Instance: h.ID, Zone: h.Zone, Volumes: []string{a.volumeOf(h.ID).ID}}))
 	}
-	must(t, archive.NoteLosses(t.Context(), bucket, []uint64{lostCluster}, 1, archive.Successor{Started: time.Now()}))
+	must(t, archive.NoteLosses(t.Context(), bucket, []uint64{lostCluster}, archive.Successor{Started: time.Now()}))
 	return a
 }
 
