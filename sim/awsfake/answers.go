@@ -7,6 +7,9 @@ type Answers struct {
 	Unhealthy Unhealthy `json:"unhealthy,omitempty"`
 	// ChecksLaunches is health-in-launch-hook: an instance that fails there is terminated.
 	ChecksLaunches bool `json:"checks_launches,omitempty"`
+	// RationsMarks is rationed-marks: the group marks a running instance only while no other
+	// running instance in service has the mark.
+	RationsMarks bool `json:"rations_marks,omitempty"`
 	// RefreshesNewest is refresh-order: the newest of the old instances goes first, not the oldest.
 	RefreshesNewest bool `json:"refreshes_newest,omitempty"`
 	// IgnoresLateProtection is protection-in-refresh: a refresh waits only for the instances that

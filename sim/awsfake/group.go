@@ -119,7 +119,7 @@ func (c *Cloud) checkHealth(g *Group, at time.Time) {
 		if !i.downAt.IsZero() && !g.suspended("HealthCheck") {
 			if noticed := i.downAt.Add(c.opt.HealthCheckDelay); noticed.After(at) {
 				g.reconcileAt = sooner(g.reconcileAt, noticed)
-			} else {
+			} else if !c.withholdsMark(g, i) {
 				i.Health = "Unhealthy"
 			}
 		}
@@ -127,6 +127,14 @@ func (c *Cloud) checkHealth(g *Group, at time.Time) {
 			c.replaceUnhealthy(g, i, at)
 		}
 	}
+}
+
+// withholdsMark reports whether [Answers.RationsMarks] makes a failed instance wait for its mark.
+func (c *Cloud) withholdsMark(g *Group, i *Instance) bool {
+	isMarked := func(other *Instance) bool {
+		return other.Health != "Healthy" && other.State == Running && inService(other)
+	}
+	return c.opt.Answers.RationsMarks && i.State == Running && slices.ContainsFunc(c.members(g.Name), isMarked)
 }
 
 // replaceUnhealthy terminates a member at once, unless the maintenance policy

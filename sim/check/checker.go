@@ -43,6 +43,8 @@ type Checker struct {
 	copyBuffer   []dataCopy
 	onVolumes    []ledger.Write // whose last copy is on the volume of an instance that is shutting down
 
+	rebootedAt, markedAt time.Duration // the last reboot of any instance, and the last mark in the archive
+
 	mutations int // commands that could change something
 	changes   int // those that succeeded: of etcd's members and keys, and of AWS
 }
@@ -77,7 +79,6 @@ type daemon struct {
 	added   uint64        // the member that etcd has confirmed to it, until it starts a server
 	reached time.Duration // when its own server last answered a request for its status
 
-	rebooted map[string]time.Duration // when EC2 last accepted its reboot of an instance
 	shedding shedding
 }
 
@@ -90,13 +91,12 @@ type instance struct {
 	abandonedBy *world.Node   // whose daemon has asked to abandon its launch; nil again if it enters service
 	healthy     bool          // its member was healthy at the last event
 	since       time.Duration // when that changed
-	before      time.Duration // how long the previous health had lasted
 	idleSince   time.Duration // since when its server runs and does nothing for its cluster; zero if it does
 	signalled   time.Duration // when its server was last asked to stop
 	capacity    capacity
 
-	rebootAt     time.Duration // when a daemon last had it rebooted
-	returnedFrom time.Duration // the last rebootAt after which its daemon has started
+	reboot     reboot        // the last one that a daemon has asked for
+	sawService time.Duration // when it last had a serving member in sight; only kept after a reboot
 
 	listedAtZero time.Duration // see [daemon.noteZero]
 
@@ -115,8 +115,7 @@ func (c *Checker) instance(n *world.Node) *instance {
 
 // Started replaces the ports of a daemon by checked ones.
 func (c *Checker) Started(p *world.Daemon, o *effects.Options) {
-	d := &daemon{check: c, world: c.world, node: p.Node, process: p, seen: c.instance(p.Node), rebooted: map[string]time.Duration{}}
-	d.seen.returnedFrom = d.seen.rebootAt
+	d := &daemon{check: c, world: c.world, node: p.Node, process: p, seen: c.instance(p.Node)}
 	c.daemons[p] = d
 	o.AutoScaling = checkedGroup{o.AutoScaling, d, 0}
 	o.EC2 = checkedEC2{o.EC2, d}
@@ -154,6 +153,7 @@ func (c *Checker) Event() {
 	ask(c, c, func(k *Check) func(*Checker) error { return k.Event })
 	if cluster := c.world.Served(); cluster != nil {
 		c.noteHealth(cluster)
+		c.noteService()
 		c.noteOutvoted(cluster)
 		c.noteUpgrade(cluster)
 		c.clusterGoals(cluster)
@@ -179,7 +179,6 @@ func (c *Checker) noteHealth(cluster *etcdfake.Cluster) {
 		}
 		if seen.healthy != (works && cluster.ReportsLeader(id) && cluster.Healthy(id)) { // one that still receives its data reports its leader already
 			seen.healthy = !seen.healthy
-			seen.before = c.world.Now - seen.since
 			seen.since = c.world.Now
 		}
 	}

@@ -233,8 +233,6 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 		return awaitsOperator, "corrupt data has taken the quorum for good"
 	case c.isLostToDeadHosts():
 		return awaitsOperator, "dead hosts have taken the quorum for good"
-	case !c.world.Served().HasQuorum() && slices.ContainsFunc(c.world.Nodes, c.hangsAgain):
-		return awaitsOperator, "a voter hangs again after its reboot"
 	}
 	return nil, ""
 }

@@ -155,8 +155,6 @@ func (c *Checker) waitsByException() *excuse {
 		return diedLaunching
 	case !w.Served().HasQuorum() && slices.ContainsFunc(w.Cloud.Instances(), c.isHungInShutdown):
 		return forcedShutdown
-	case !w.Served().HasQuorum() && slices.ContainsFunc(w.Nodes, c.hangsAgain):
-		return rebootedRecently
 	case member != nil && e.struck[member] == guarantee.Passes && e.takes(guarantee.Daemon) && member.Daemon.Agent == nil:
 		return notShed
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
-	"github.com/etcd-appliance/etcd-appliance/sim/internal/guarantee"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -49,6 +48,9 @@ func (c *Checker) belongsTo(m *states.Member, in *awsfake.Instance) bool {
 	return n != nil && (c.instance(n).joins || n.Etcd.Running())
 }
 
+// probeTakes is the most time between the start of a health check and the command that follows it.
+const probeTakes = 3 * time.Second
+
 // sparesOthers is C3.
 func sparesOthers(c *Command) error {
 	d := c.daemon
@@ -67,7 +69,7 @@ func sparesOthers(c *Command) error {
 		seen := d.check.instance(n)
 		isVoter := slices.ContainsFunc(c.before.members, func(m states.Member) bool { return !m.Learner && m.Key() == c.instance })
 		age, cut := d.world.Now-seen.since, d.world.Etcd.WasClientPortCut(d.node.Address, n.Address, healthAge)
-		if !isVoter || !seen.healthy || d.excuses(returnedTooLate, age <= healthAge && seen.before >= guarantee.ReplacedAfter) {
+		if !isVoter || !seen.healthy || age <= probeTakes {
 			return nil
 		}
 		if !d.excuses(recoveredJustNow, age <= healthAge) && !d.excuses(clientPortCut, cut) && !d.wasPaused() {

@@ -60,7 +60,7 @@ var checks = []Check{
 	{ID: "C12", Before: revokesNoMember, Says: "no rule of a security group is revoked that permits a member whose instance runs"},
 	{ID: "C13", Before: replacesOnlyLost, Says: "a daemon replaces a cluster of which members are left only if they cannot be a quorum, because so many others are terminated, and only after it has staged the new data"},
 	{ID: "C14", Before: outlastsDNS, Says: "a voter that is terminated through the terminating hook neither removes itself nor stops its server until DNS has not named it for the propagation delay plus the TTL, unless SIGTERM or a spot interruption notice ends its time"},
-	{ID: "C15", Before: rebootsOnlyFailed, Says: "a daemon reboots only an instance that the group has marked unhealthy, at most once an hour, and not while the cluster serves and is archived"},
+	{ID: "C15", Before: rebootsOnlyFailed, Says: "a daemon reboots only an instance that the group has marked unhealthy, and not while the cluster serves and is archived; the daemons together reboot it at most once an hour, unless the cluster was seen to serve in between"},
 	{ID: "L1", Quiet: converges, End: staysWhole, Says: "the cluster is whole 30 minutes after the last fault and the snapshot transfers under way then, and stays so without a single change"},
 	{ID: "L2", Quiet: freesLocks, Says: "a lock is free one minute after its holder is done or has failed, and three minutes after the holder's instance was terminated"},
 	{ID: "L3", Quiet: removesTerminated, Says: "a terminated instance is neither in the member list nor in DNS after five minutes with a quorum and without an upgrade"},

@@ -120,7 +120,7 @@ func drawAnswers(seed uint64) awsfake.Answers {
 	s := plan.NewRandom(seed, "answers")
 	return awsfake.Answers{
 		Unhealthy:      []awsfake.Unhealthy{awsfake.InTurn, awsfake.Together, awsfake.Immediately}[s.Below(3)],
-		ChecksLaunches: s.Chance(0.5), RefreshesNewest: s.Chance(0.5),
+		ChecksLaunches: s.Chance(0.5), RefreshesNewest: s.Chance(0.5), RationsMarks: s.Chance(0.3),
 	}
 }
 

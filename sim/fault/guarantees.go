@@ -34,6 +34,7 @@ func drawGuarantees(seed uint64) plan.Plan {
 	if p.Answers.Unhealthy == awsfake.Immediately { // the stack's group waits for the replacement
 		p.Answers.Unhealthy = awsfake.InTurn
 	}
+	p.Answers.RationsMarks = false // the guarantees assume that the group marks every failed instance
 	p.ScaleInWaits = drawScaleInWaits(seed)
 	if s.Chance(longRun) {
 		p.Chaos = plan.Span(3 * time.Hour)
@@ -188,22 +189,22 @@ func endMajority(f *Injector, survivor *world.Node, e plan.Fault) {
 	}
 }
 
-// killMajority cuts the power of all hosts but this one. Their status checks fail.
+// killMajority cuts the power of all hosts but this one.
 func killMajority(f *Injector, survivor *world.Node, e plan.Fault) {
 	f.record(e)
 	for _, n := range f.world.Running() {
 		if n != survivor {
-			CutPower(n)
+			breakInstance(n, awsfake.Dead, f.isNoticed(n))
 		}
 	}
 }
 
-// hangGuests lets all guests but this one hang. Their status checks fail.
+// hangGuests lets all guests but this one hang.
 func hangGuests(f *Injector, survivor *world.Node, e plan.Fault) {
 	f.record(e)
 	for _, n := range f.world.Running() {
 		if n != survivor {
-			HangInstance(n, true)
+			HangInstance(n, f.isNoticed(n))
 		}
 	}
 }

@@ -197,6 +197,13 @@ func breakInstance(n *world.Node, how awsfake.Guest, noticed bool) {
 	}
 }
 
+// isNoticed reports whether the status check of a broken instance fails. It always does in the tier
+// of the guarantees, and if no daemon would have the instance replaced.
+func (f *Injector) isNoticed(n *world.Node) bool {
+	w := f.world
+	return w.Plan.Tier == plan.Guarantees || w.ReplaceAfter() == 0 || plan.NewRandom(w.Plan.Seed, "noticed/"+n.ID).Chance(0.6)
+}
+
 // hangInstance does not end with the other faults: the instance must be replaced.
 func hangInstance(f *Injector, n *world.Node, e plan.Fault) {
 	if e.Reckless || f.keepsQuorum(n) {

@@ -43,6 +43,12 @@ func isolateZones(f *Injector, n *world.Node, e plan.Fault) {
 	}
 }
 
+// Isolate cuts instances off from all others and from AWS, until the faults end.
+func (f *Injector) Isolate(inside []*world.Node) {
+	isInside := func(n *world.Node) bool { return slices.Contains(inside, n) }
+	f.isolate(isInside, plan.Fault{Kind: "zone isolated", What: losesAPIs, For: plan.Span(1000 * time.Hour)})
+}
+
 // isolate cuts the instances inside off until the fault ends, and reports whether it has begun.
 func (f *Injector) isolate(isInside func(*world.Node) bool, e plan.Fault) bool {
 	w := f.world

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/internal/operator"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
@@ -43,6 +44,40 @@ func runCommand(f *Injector, n *world.Node, e plan.Fault) {
 	}
 	f.record(e)
 	operator.NewHands(w, plan.NewRandom(w.Plan.Seed, "hands/"+strconv.Itoa(e.Size))).Type(n, order, nil)
+}
+
+// drawDeathInRestore draws the host that dies, and in Size after how many seconds.
+func drawDeathInRestore(f *Injector, s *plan.Random, e *plan.Fault) bool {
+	e.Other, e.Size = f.someNode(s).Number, s.Below(1<<s.Below(7))
+	return oneOf(restoreNewest, restoreAt)(f, s, e)
+}
+
+func dieInRestore(f *Injector, n *world.Node, e plan.Fault) {
+	w := f.world
+	if w.Plan.Archive == 0 || w.Served() == nil {
+		return
+	}
+	f.record(e)
+	order := &world.Order{Thinks: 30 * time.Second}
+	if e.What == restoreAt {
+		order.At(w, time.Minute)
+	}
+	errand := w.Begin(n, order, nil)
+	die := func() {
+		if victim := w.RunningNode(e.Other); victim != nil && f.active {
+			breakInstance(victim, awsfake.Dead, f.isNoticed(victim))
+		}
+	}
+	var watch func()
+	watch = func() {
+		switch {
+		case errand.Applied:
+			w.At(time.Duration(e.Size)*time.Second, die)
+		case !errand.Done:
+			w.At(time.Second, watch)
+		}
+	}
+	watch()
 }
 
 // The forms of damage to an object of the archive.

@@ -44,7 +44,7 @@ var conditions = map[string]condition{
 // parseCondition reads one of conditions, or
 //
 //	not CONDITION | members 3 | reboots 2 (requests) | leaders 2 (since it was first whole) | version 3.7 | d is Joining | d is learner | d is leader | d runs 3.7 | d has no etcd | d sheds |
-//	d is withdrawn | logged TOTAL LOSS
+//	d is withdrawn | d advises recover | logged TOTAL LOSS
 func parseCondition(words []string) (condition, error) {
 	if c := conditions[strings.Join(words, " ")]; c != nil {
 		return c, nil
@@ -100,6 +100,9 @@ func parseState(words []string) (func(*world.Node) bool, error) {
 		return func(n *world.Node) bool { return !n.Etcd.Running() }, nil
 	case words[0] == "is" && slices.Contains(states.States(), states.State(words[1])):
 		return func(n *world.Node) bool { a := n.Daemon.Agent; return a != nil && string(a.State()) == words[1] }, nil
+	case words[0] == "advises":
+		advises := func(r states.Report) bool { return string(r.Remedy().Action) == words[1] }
+		return func(n *world.Node) bool { return slices.ContainsFunc(n.Daemon.Reported(), advises) }, nil
 	case words[0] == "runs":
 		return func(n *world.Node) bool {
 			m := memberOf(n)

@@ -35,6 +35,16 @@ func (p *player) undo(n *world.Node) error {
 	return p.command(n, order)
 }
 
+func readRefused(words []string) (step, error) {
+	do, err := parseStep(words)
+	return func(p *player) error {
+		if _, isRefusal := errors.AsType[*operation.Refusal](do(p)); !isRefusal {
+			return errors.New("the command has not refused")
+		}
+		return nil
+	}, err
+}
+
 func readRestoreAt(words []string) (step, error) { return readPast(words, world.Order{}) }
 func readRevert(words []string) (step, error)    { return readPast(words, world.Order{Revert: true}) }
 

@@ -106,6 +106,7 @@ func init() {
 		"damage":     with(strconv.Atoi, (*player).damage), // damage 2: the third newest object of the archive is emptied
 		"recover":    toEach((*player).recover),            // recover a: an operator runs recover
 		"abandon":    toEach((*player).abandon),            // abandon a: the same with --abandon-unreachable
+		"refused":    readRefused,                          // refused abandon a: the command must refuse
 
 		"fail-over": alone((*player).failOver), // fail-over: all instances, the claim and DNS are lost, and the next instances have --restore-from
 
@@ -161,6 +162,7 @@ func init() {
 		"deny-puts":    toEach(refused("PutObject")),             // deny-puts all: it can read the archive and not write it, until outage end
 		"deny-reboots": toEach(refused("RebootInstances")),       // deny-reboots c: its role lacks that permission, until outage end
 		"partition":    readPartition,                            // partition a: from all others | partition a from b c
+		"isolate":      readIsolate,                              // isolate a b: from all other instances, also later ones, and from AWS, until stabilize
 		"heal":         alone((*player).heal),                    // heal: ends all partitions
 		"outage":       readOutage,                               // outage begin | outage begin route53 (or another service) | outage begin eu-west-1 | outage end
 	}

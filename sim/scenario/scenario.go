@@ -147,6 +147,10 @@ func setTo(p *plan.Plan, what, value string) (err error) {
 		if p.Answers.Unhealthy = awsfake.Unhealthy(value); value != string(awsfake.Together) && value != string(awsfake.Immediately) {
 			err = fmt.Errorf("want %s or %s", awsfake.Together, awsfake.Immediately)
 		}
+	case "marks":
+		if p.Answers.RationsMarks = true; value != "rationed" {
+			err = fmt.Errorf("want rationed instead of %q", value)
+		}
 	case "recover-after":
 		p.Recover, err = span(value)
 	case "archive": // every so often; a total loss is then restored, as by default

@@ -310,6 +310,14 @@ func readPartition(words []string) (step, error) {
 	}, nil
 }
 
+func readIsolate(words []string) (step, error) {
+	return func(p *player) error {
+		inside, err := p.choose(words)
+		p.faults.Isolate(inside)
+		return err
+	}, checkNames(words)
+}
+
 func (p *player) heal() error {
 	p.world.Network.Restore()
 	return nil

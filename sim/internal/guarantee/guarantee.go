@@ -83,9 +83,6 @@ const (
 	LagAfterFailure = 90 * time.Second // after the leader's daemon or S3 has failed, and after two failures
 )
 
-// ReplacedAfter is how long a member may be unhealthy before its instance is replaced.
-const ReplacedAfter = 10 * time.Minute
-
 const second, minute = time.Second, time.Minute
 
 // rebootWait is for the daemons to decide on a reboot, and for EC2 to force it.

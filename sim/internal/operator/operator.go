@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
@@ -147,11 +148,13 @@ func (o *OnCall) follow(a advice) {
 		o.run(on, &world.Order{})
 	case a.Action == states.Adopt:
 		on.LoseRecord(etcdfake.Absent)
-	case serves && !a.isConflict: // the other remedies are for a cluster that does not
-	case a.Action == states.Recover, a.Action == states.CheckOthers:
-		o.run(on, &world.Order{Recover: true})
 	case a.Action == states.Abandon, a.Action == states.AbandonAll:
 		o.run(on, &world.Order{Recover: a.Action == states.Abandon, Abandons: true})
+	case a.Action == states.Recover:
+		o.run(on, &world.Order{Recover: true})
+	case serves && !a.isConflict: // the other remedies say that they are for a cluster that does not
+	case a.Action == states.CheckOthers:
+		o.run(on, &world.Order{Recover: true})
 	case a.Action == states.RestoreLatest:
 		o.run(on, &world.Order{})
 	case o.backup != nil:
@@ -188,8 +191,16 @@ func (o *OnCall) repairOrTerminate(id string) {
 		_, _ = o.world.Cloud.EC2(world.Operator).RebootInstances(context.Background(), &ec2.RebootInstancesInput{InstanceIds: []string{id}})
 	case hasRebooted && o.world.Now-at < rebootTakes:
 	default:
-		terminate(o.world, id)
+		replace(o.world, id)
 	}
+}
+
+// replace sends the request of etcd-appliance replace, after which the hook still holds the instance.
+// It ignores errors, as terminate does.
+func replace(w *world.World, id string) {
+	in, _ := w.Cloud.Instance(id)
+	_, _ = w.Cloud.AutoScaling(world.Operator).In(in.Region()).TerminateInstanceInAutoScalingGroup(context.Background(),
+		&autoscaling.TerminateInstanceInAutoScalingGroupInput{InstanceId: &id, ShouldDecrementDesiredCapacity: aws.Bool(false)})
 }
 
 // returnOrTerminate takes an instance out of standby. One that was detached has a replacement.
