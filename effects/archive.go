@@ -12,8 +12,8 @@ import (
 type Archive interface {
 	// Earlier returns the data of earlier clusters that was last found.
 	Earlier() states.Earlier
-	// NewestMark returns [states.Mark.Cluster] and [states.Mark.Time].
-	NewestMark(ctx context.Context, now time.Time) (cluster uint64, at time.Time, err error)
+	// NewestMark also returns the last reboot of each instance since that mark.
+	NewestMark(ctx context.Context, now time.Time) (mark states.Mark, rebooted map[string]time.Time, err error)
 	// Access returns the result of the last probe, and probes while that is wanted.
 	Access(wanted bool) states.ArchiveAccess
 	// Match returns the result of the last comparison of the members with the archive.
@@ -24,8 +24,9 @@ type Archive interface {
 	Verification(cluster uint64) states.Verification
 	// StartVerification starts one, unless one runs. The endpoint is the local server's client URL.
 	StartVerification(cluster uint64, endpoint string)
-	// RecordVolumes retries until the record is stored.
+	// RecordVolumes and RecordReboot retry until the record is stored.
 	RecordVolumes(c states.RecordVolumes)
+	RecordReboot(instance string, at time.Time)
 }
 
 func (e *Effects) observeArchive() {

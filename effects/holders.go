@@ -49,6 +49,9 @@ func (e *Effects) askHolders() task {
 		}
 		return func() {
 			e.facts.Holders = holders
+			if holders.SeesQuorum != "" {
+				e.noteService(holders.At)
+			}
 			for _, d := range daemons {
 				for id, since := range d.SinceReboot { // in any order: each has its own key
 					e.noteReboot(id, holders.At.Add(-since))

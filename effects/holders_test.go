@@ -69,11 +69,16 @@ func TestAskHolders_LearnsOfRebootsWithoutMovingThem(t *testing.T) {
 	r.know()
 	id, want := r.ids[1], r.now.Add(-time.Minute)
 	for _, since := range []time.Duration{time.Minute, time.Minute + time.Second} { // the second report is 1 s stale
-		reported = PeerDaemon{SeesQuorum: true, SinceReboot: map[string]time.Duration{id: since}}
+		reported = PeerDaemon{SinceReboot: map[string]time.Duration{id: since}}
 		r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
-		if got := r.Observe(); got.Rebooted[id].Sub(want).Abs() >= time.Second || got.Holders.SeesQuorum == "" {
-			t.Errorf("rebooted at %v, want %v; the quorum is seen by %q", got.Rebooted[id], want, got.Holders.SeesQuorum)
+		if got := r.Observe(); got.Rebooted[id].Sub(want).Abs() >= time.Second {
+			t.Errorf("rebooted at %v, want %v", got.Rebooted[id], want)
 		}
 		r.now = r.now.Add(2 * time.Second)
+	}
+	reported.SeesQuorum = true
+	r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
+	if got := r.Observe(); len(got.Rebooted) > 0 || got.Holders.SeesQuorum == "" {
+		t.Errorf("the reboots are %v, and the quorum is seen by %q", got.Rebooted, got.Holders.SeesQuorum)
 	}
 }

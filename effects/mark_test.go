@@ -67,10 +67,12 @@ func (markedArchive) Access(bool) states.ArchiveAccess        { return states.Ar
 func (markedArchive) Match() states.ArchiveMatch              { return states.ArchiveMatch{} }
 func (markedArchive) Verification(uint64) states.Verification { return states.Verification{} }
 func (markedArchive) RecordVolumes(states.RecordVolumes)      {}
+func (markedArchive) RecordReboot(string, time.Time)          {}
 func (markedArchive) StartVerification(uint64, string)        {}
 
 func (markedArchive) StartMatch(uint64, func(context.Context, int64) ([]states.MemberData, error)) {}
 
-func (a markedArchive) NewestMark(_ context.Context, now time.Time) (uint64, time.Time, error) {
-	return a.newest(now)
+func (a markedArchive) NewestMark(_ context.Context, now time.Time) (states.Mark, map[string]time.Time, error) {
+	cluster, at, err := a.newest(now)
+	return states.Mark{ReadAt: now, Cluster: cluster, Time: at}, nil, err
 }

@@ -3,6 +3,7 @@ package effects
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
@@ -24,6 +25,9 @@ func (e *Effects) rebootInstances(c states.RebootInstances) task {
 		return func() {
 			for _, id := range c.IDs {
 				e.noteReboot(id, e.Now())
+				if e.Archive != nil {
+					e.Archive.RecordReboot(id, e.Now())
+				}
 			}
 		}, nil
 	}
@@ -33,9 +37,21 @@ func (e *Effects) rebootInstances(c states.RebootInstances) task {
 // which must not move it.
 const sameReboot = time.Minute
 
-// noteReboot remembers a reboot for as long as AWS lists the instance.
+// noteService forgets the reboots before a time at which the cluster has served. They have helped, or
+// belong to an earlier outage.
+func (e *Effects) noteService(at time.Time) {
+	if at.After(e.served) && !at.After(e.Now()) { // a writer's clock can be wrong
+		e.served = at
+	}
+	if len(e.facts.Rebooted) > 0 {
+		e.facts.Rebooted = maps.Clone(e.facts.Rebooted) // earlier observations keep theirs
+		maps.DeleteFunc(e.facts.Rebooted, func(_ string, at time.Time) bool { return at.Before(e.served) })
+	}
+}
+
+// noteReboot remembers a reboot until the cluster serves, or AWS no longer lists the instance.
 func (e *Effects) noteReboot(id string, at time.Time) {
-	if at.Sub(e.facts.Rebooted[id]) < sameReboot {
+	if at.Before(e.served) || at.Sub(e.facts.Rebooted[id]) < sameReboot {
 		return
 	}
 	rebooted := map[string]time.Time{id: at} // earlier observations keep theirs

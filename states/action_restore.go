@@ -14,7 +14,7 @@ func (t *turn) restoreData(needs Needs) verdict {
 	if r.Restore.Kept {
 		v.why = "restoring the cluster from the data of this instance"
 	}
-	waits := t.silentPeer()
+	waits := t.awaitedPeer()
 	if server := t.replacedServer(); server != "" {
 		waits = "waiting for " + server + " to stop the server of the cluster that is being replaced"
 	}
@@ -57,13 +57,6 @@ func (t *turn) claimMayBeStale() bool {
 	return t.Now.Sub(t.Aside.Added) < staleClaim && slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool {
 		return d.Replaced && t.Claim.Record.forms(d.Cluster, t.PeerPort)
 	})
-}
-
-// hasLostRestoredData reports whether the empty disk has had the data of the claim's cluster. That may
-// have served and archived writes, although its leader has not closed the claim.
-func (t *turn) hasLostRestoredData() bool {
-	r := &t.Claim.Record
-	return t.server.lastToken == r.Token || slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool { return r.forms(d.Cluster, t.PeerPort) })
 }
 
 // mayRestoreAgain reports whether the archive may replace restored data on which no server starts, and

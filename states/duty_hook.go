@@ -54,8 +54,8 @@ func (t *turn) isDispensable() bool {
 }
 
 // reachesNoMember reports whether members of a formed cluster run, and all are silent for this
-// instance, as if its certificates or security group were wrong. If they are too few for a quorum,
-// the instance stays to report that.
+// instance, as if its certificates or security group were wrong. If they are too few for a quorum, or
+// one hangs and nothing shows a quorum, the instance stays to report that.
 func (t *turn) reachesNoMember() bool {
 	r, silent := &t.Claim.Record, 0
 	for i := range t.Peers {
@@ -68,7 +68,8 @@ func (t *turn) reachesNoMember() bool {
 			silent++
 		}
 	}
-	return t.State == Discovering && r.State == ClaimFormed && silent > 0 && t.Group.mayReachQuorum(r.voters())
+	isOutage := !t.Group.mayReachQuorum(r.voters()) || (len(t.hungVoters()) > 0 && t.signOfQuorum() == "")
+	return t.State == Discovering && r.State == ClaimFormed && silent > 0 && !isOutage
 }
 
 // handleHook keeps the instance in its hook for as long as that is useful. A launch is complete once the member is a

@@ -166,25 +166,42 @@ func (r *ClaimRecord) continued() int {
 	if r.Restore.Revision == 0 && source >= 0 && r.Replaced[source] == r.Restore.Cluster {
 		n++
 	}
-	_, mark, _ := strings.Cut(r.Token, uncheckedMark)
-	count, _, _ := strings.Cut(mark, "-")
-	if unchecked, err := strconv.Atoi(count); err == nil && n > 0 {
+	if unchecked := r.numberAfter(uncheckedMark); unchecked > 0 && n > 0 {
 		n = max(n, min(unchecked+1, len(r.Replaced)))
 	}
 	return n
 }
 
-// uncheckedMark follows the time in a token, with the number of clusters that the replaced cluster
-// had still to check for lost writes. Like [automatic], the mark cannot be a field.
-const uncheckedMark = "-unchecked_"
+// These marks follow the time in a token, each with a number. Like [automatic], they cannot be fields.
+const (
+	// uncheckedMark counts the clusters that the replaced cluster had still to check for lost writes.
+	uncheckedMark = "-unchecked_"
+	// toleratesMark counts the instances that may be silent when the restore starts.
+	toleratesMark = "-tolerates_"
+)
 
-// NextToken returns a token for the cluster that replaces the cluster of this claim.
-func (r *ClaimRecord) NextToken(name, instance string, at time.Time) string {
+// AllSilent is the tolerance of an operator who has given up every instance that does not respond.
+const AllSilent = 99
+
+// NextToken returns a token for the cluster that replaces the cluster of this claim. The restore
+// waits only while more instances are silent than it tolerates.
+func (r *ClaimRecord) NextToken(name, instance string, at time.Time, tolerated int) string {
 	token := fmt.Sprintf("%s-%s-%d", name, instance, at.Unix())
 	if n := r.continued(); n > 0 {
 		token += uncheckedMark + strconv.Itoa(n)
 	}
+	if tolerated > 0 {
+		token += toleratesMark + strconv.Itoa(tolerated)
+	}
 	return token
+}
+
+// numberAfter returns the number of a mark in the token; 0 if the token lacks the mark.
+func (r *ClaimRecord) numberAfter(mark string) int {
+	_, rest, _ := strings.Cut(r.Token, mark)
+	digits, _, _ := strings.Cut(rest, "-")
+	n, _ := strconv.Atoi(digits)
+	return n
 }
 
 // replaces reports whether a cluster was replaced by that of the claim.

@@ -85,7 +85,7 @@ func TestNewClaim_NamesTheStackOfItsFounders(t *testing.T) {
 // the next loss of the quorum.
 func TestRestoredOn_InheritsTheChecksThatAreStillDue(t *testing.T) {
 	recovered := func(old ClaimRecord, lost uint64) ClaimRecord {
-		token := old.NextToken("prod", "i-a", time.Unix(1767225600, 0)) + automatic
+		token := old.NextToken("prod", "i-a", time.Unix(1767225600, 0), 1) + automatic
 		return old.RestoredOn(ClaimMember{ID: "i-a"}, token, Restore{Cluster: lost, Kept: true}, lost)
 	}
 	claim := ClaimRecord{Replaced: []uint64{9}}

@@ -47,7 +47,7 @@ type Observation struct {
 	Trust         Trust          // the CA keys that the group's tag names, once this instance has certificates for a server that trusts them
 	PlainHTTP     Fact           // whether the group's tag lets clients use plain HTTP in a cluster that moves to TLS; unknown if there is none
 
-	Rebooted map[string]time.Time // when any daemon last asked EC2 to reboot an instance, by its ID
+	Rebooted map[string]time.Time // when any daemon last had an instance rebooted since the cluster has served, by its ID
 	Failures []Failure            // requests and commands that keep failing, by What
 }
 

@@ -33,7 +33,7 @@ func (t *turn) bootstrapDue() reason {
 		if t.Disk.SetAside && !t.Claim.Record.restores() {
 			return obstacle("the data of the first start was moved away: joining once the other members have formed the cluster")
 		}
-		if why := t.silentPeer(); why != "" {
+		if why := t.awaitedPeer(); why != "" {
 			return obstacle(why)
 		}
 		return reason{unblocked, "listed in the bootstrap claim"}

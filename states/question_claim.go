@@ -131,6 +131,13 @@ func (t *turn) hasOnlyCopy() bool {
 
 func (t *turn) restoresOwnData() bool { return t.inPendingClaim() && t.Claim.Record.Restore.Kept }
 
+// hasLostRestoredData reports whether the empty disk has had the data of the claim's cluster. That may
+// have served and archived writes, although its leader has not closed the claim.
+func (t *turn) hasLostRestoredData() bool {
+	r := &t.Claim.Record
+	return t.server.lastToken == r.Token || slices.ContainsFunc(t.Aside.Directories, func(d AsideData) bool { return r.forms(d.Cluster, t.PeerPort) })
+}
+
 // reviewReason is why a restored member stays alone.
 const reviewReason = "waiting for an operator to approve the restored data: run etcd-appliance restore --cluster"
 
@@ -140,7 +147,7 @@ const approvedReason = "the restored data is approved: restarting etcd, so that 
 func (t *turn) newToken() string { return t.tokenAt(t.Now) }
 
 func (t *turn) tokenAt(at time.Time) string {
-	return t.Claim.Record.NextToken(t.Name, t.Self.ID, at)
+	return t.Claim.Record.NextToken(t.Name, t.Self.ID, at, 0)
 }
 
 // isEarlierToken reports whether both tokens have a time, and the first is from before the second.

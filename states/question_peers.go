@@ -32,6 +32,33 @@ func (t *turn) silentPeer() string {
 	return ""
 }
 
+// awaitedPeer is [turn.silentPeer] for the instance that a pending claim lists.
+func (t *turn) awaitedPeer() string {
+	if t.toleratesSilence() {
+		return ""
+	}
+	return t.silentPeer()
+}
+
+// toleratesSilence reports whether the operator's plan has allowed for all instances that are silent:
+// they are too few for a quorum of the replaced cluster, or are given up. After a first start, they
+// could be members of the restored cluster instead.
+func (t *turn) toleratesSilence() bool {
+	silent := 0
+	for i := range t.Group.Instances {
+		in := &t.Group.Instances[i]
+		switch mayServe := in.ID != t.Self.ID && (in.Up() || in.MayRun) && !t.hasNeverVoted(in.ID, t.Cluster.Remaining); {
+		case !mayServe || t.peer(in.ID).Answers != Unknown:
+		case t.mustAnswer(in) && t.silentFor(in.ID) < slow: // one request can get lost
+			return false
+		default:
+			silent++
+		}
+	}
+	isCurrent := t.Now.Sub(t.Polled) <= stalePeers && t.hasCurrentGroup()
+	return isCurrent && silent > 0 && silent <= t.Claim.Record.numberAfter(toleratesMark) && !t.hasLostRestoredData()
+}
+
 // mustAnswer reports whether an instance is a running peer that the group considers healthy.
 func (t *turn) mustAnswer(in *Instance) bool {
 	return in.InGroup && !in.Unhealthy && in.State == InstanceRunning && in.ID != t.Self.ID

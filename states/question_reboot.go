@@ -14,7 +14,7 @@ const (
 	hangTimeout = 2 * MarkEvery
 	// rebootTimeout is for EC2 to force a reboot, which takes about four minutes, and for the boot.
 	rebootTimeout = 6 * time.Minute
-	// rebootPause is the least time between two reboots of an instance.
+	// rebootPause is the least time between two reboots of an instance in one outage.
 	rebootPause = time.Hour
 )
 
@@ -46,7 +46,7 @@ func (t *turn) hungVoters() (ids []string) {
 func (t *turn) signOfQuorum() string {
 	isArchived := t.Mark.Time.After(t.Service.Unserved.Add(slow)) && t.Now.Sub(t.Mark.Time) < hangTimeout
 	switch {
-	case t.outage() == 0:
+	case t.outage() == 0, t.quorumTerminated(): // both signs can be older than the terminations
 		return ""
 	case t.QuorumSeenBy() != "":
 		return t.QuorumSeenBy() + " reaches a quorum"

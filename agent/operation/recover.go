@@ -32,7 +32,7 @@ func Recover(ctx context.Context, p Ports, yes bool) (Outcome, error) {
 			return Outcome{}, err
 		}
 		on := r.seen.On.ClaimMember
-		plan = &Plan{Token: r.newToken(on.ID), On: on, Replaces: r.old, From: states.Restore{Cluster: r.old, Kept: true}}
+		plan = &Plan{On: on, Replaces: r.old, From: states.Restore{Cluster: r.old, Kept: true}}
 		if begun, err := r.begin(ctx, r, plan, on.ID == r.here); !begun || err != nil {
 			return Outcome{Declined: err == nil}, err
 		}
@@ -145,9 +145,16 @@ func (r *recovery) isInProgress(ctx context.Context) bool {
 
 // stage prepares the data if it is on this instance, as a daemon does that recovers by itself.
 func (r *recovery) stage(ctx context.Context, p *Plan) error {
-	if err := r.checkSilent(ctx, r.voters()); err != nil {
+	if err := r.checkSilent(ctx, r.old, r.voters()); err != nil {
 		return err
 	}
+	// Fewer than a quorum can serve too, if they have removed the members that respond.
+	if len(r.silence.ids) > 0 {
+		if err := r.checkArchiveIsIdle(ctx, r.old); err != nil {
+			return err
+		}
+	}
+	p.Token = r.newToken(p.On.ID)
 	p.Revision, p.Unknown = max(r.seen.On.Revision, r.seen.archived), r.seen.Unknown
 	p.Missing = slices.Clone(r.seen.lacks)
 	if r.seen.archiveError != nil {
@@ -224,7 +231,7 @@ func (r *recovery) stageHere(ctx context.Context, p *Plan) error {
 func (r *recovery) recheck(ctx context.Context, _ *Plan) error {
 	now, err := r.observe(ctx)
 	if err == nil && now.equals(r.seen) {
-		return r.checkSilent(ctx, r.voters())
+		return r.checkSilent(ctx, r.old, r.voters())
 	}
 	return errors.Join(refuse("something has changed since the plan was printed: nothing was done", runAgain), err)
 }

@@ -60,12 +60,12 @@ func Restore(ctx context.Context, p Ports, q RestoreRequest) (Outcome, error) {
 	if err := r.observe(ctx); err != nil {
 		return Outcome{}, err
 	}
-	plan := &Plan{Token: r.newToken(r.daemon.Self.ID) + q.suffix(), On: r.daemon.Self, Replaces: r.old}
+	plan := &Plan{On: r.daemon.Self, Replaces: r.old}
 	switch {
-	case r.resumes():
+	case r.resumes(ctx):
 		r.Person.Say("Continuing the restore that is in progress.")
 		plan = &Plan{From: r.claim.Restore}
-	case r.interrupts() && q.Yes:
+	case r.interrupts() && q.Yes && !r.abandonsRestorer(ctx):
 		return Outcome{}, unchanged(refuse("another restore is in progress on "+r.claim.Members[0].ID, "to approve or replace it, run the command without --yes"))
 	case r.repeats() && !q.Again && r.serves() && !q.MayDiffer:
 		r.Person.Say("This command has already restored the current cluster: nothing was changed. To restore once more and lose the writes since then, add --again.")
@@ -144,11 +144,21 @@ func (r *restoration) interrupts() bool {
 // resumes reports whether the command continues an earlier one. Restoring again would lose what
 // was written to the restored member. A command that names no source approves any data, but
 // only through a person: a script has not asked for that data. It does not wait for data that is missing.
-func (r *restoration) resumes() bool {
+func (r *restoration) resumes(ctx context.Context) bool {
 	if r.claim.Restore.Review && r.request.isBare() && !r.yes && !r.request.Again && !r.daemon.HasNoSource {
-		return true
+		return !r.isRestorerSilent(ctx)
 	}
 	return r.isRestoring() && r.claim.Has(r.daemon.Self.ID) && r.repeats() && !r.request.Again
+}
+
+// isRestorerSilent reports whether the claim's data is on another host, which does not respond. No
+// command can be run there.
+func (r *restoration) isRestorerSilent(ctx context.Context) bool {
+	return !r.claim.Has(r.daemon.Self.ID) && len(r.stillSilent(ctx, r.claim.Members[:1])) > 0
+}
+
+func (r *restoration) abandonsRestorer(ctx context.Context) bool {
+	return r.AbandonSilent && r.isRestorerSilent(ctx)
 }
 
 // recheck returns an error if a confirmed plan is out of date.
@@ -156,7 +166,7 @@ func (r *restoration) recheck(ctx context.Context, p *Plan) error {
 	if err := r.recheckExternal(ctx); err != nil {
 		return err
 	}
-	if err := r.checkSilent(ctx, r.members); err != nil {
+	if err := r.checkSilent(ctx, r.old, r.members); err != nil {
 		return err
 	}
 	if err := r.recheckSource(ctx); err != nil {

@@ -32,9 +32,10 @@ const archiveTimeout = 20 * time.Second
 
 // stage writes the complete data directory of the new cluster, and checks it.
 func (r *restoration) stage(ctx context.Context, p *Plan) error {
-	if err := r.checkSilent(ctx, r.members); err != nil {
+	if err := r.checkSilent(ctx, r.old, r.members); err != nil {
 		return err
 	}
+	p.Token = r.newToken(p.On.ID) + r.request.suffix()
 	s, err := r.fetch(ctx, p)
 	if err != nil {
 		return err

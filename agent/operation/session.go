@@ -19,8 +19,9 @@ type session struct {
 	yes   bool               // plans are confirmed in advance
 	claim states.ClaimRecord // as last read; zero if there is none
 	hosts hosts
-	// abandoned are the voters that may still serve, and that the operator gives up.
-	abandoned []string
+
+	silence       silence // as last checked
+	isArchiveIdle bool    // no leader has been at work during this command
 }
 
 // planner makes the plan of a command.
@@ -141,9 +142,9 @@ func (s *session) current(found uint64) uint64 {
 	return found
 }
 
-// newToken returns the token for a cluster that starts on an instance.
+// newToken returns the token for a cluster that starts on an instance. It follows [session.checkSilent].
 func (s *session) newToken(instance string) string {
-	return s.claim.NextToken(s.Name, instance, s.Clock.Now())
+	return s.claim.NextToken(s.Name, instance, s.Clock.Now(), s.tolerated())
 }
 
 // A command that waits looks every pollInterval, and asks AWS every claimRounds times.

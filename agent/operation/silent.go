@@ -18,34 +18,53 @@ import (
 // ErrMayServe is why a command refuses to start a second cluster without [Ports.AbandonSilent].
 var ErrMayServe = errors.New("they may be a quorum, and still serve clients")
 
+// ErrServes is why a command refuses even with [Ports.AbandonSilent].
+var ErrServes = errors.New("the archive shows that they have a quorum, and serve clients")
+
+// markOverdue is the age of the newest mark from which no leader is at work.
+const markOverdue = 2 * states.MarkEvery
+
 // shutdownWait is how long a command waits for EC2 to finish terminations. A broken host can take hours.
 const shutdownWait = 5 * time.Minute
 
-// checkSilent refuses while the voters that neither respond nor are stopped could be a quorum. Members
-// that are cut off from this host can be cut off from the claim too, and then never learn that they
-// were replaced: etcd needs nothing but a majority.
-func (s *session) checkSilent(ctx context.Context, voters []states.ClaimMember) error {
-	silent, isEnding := s.silentQuorum(ctx, voters)
-	if s.AbandonSilent {
-		s.abandoned = silent
+// silence is what a command knows of the voters that neither respond nor are stopped.
+type silence struct {
+	ids      []string
+	quorum   int  // of the voters that are left
+	isEnding bool // EC2 is terminating one of them
+}
+
+func (s silence) isQuorum() bool { return len(s.ids) > 0 && len(s.ids) >= s.quorum }
+
+// checkSilent refuses while the silent voters could be a quorum. Members that are cut off from this
+// host can be cut off from the claim too, and then never learn that they were replaced: etcd needs
+// nothing but a majority.
+func (s *session) checkSilent(ctx context.Context, cluster uint64, voters []states.ClaimMember) error {
+	s.silence = s.findSilent(ctx, voters)
+	switch {
+	case !s.silence.isQuorum():
 		return nil
+	case s.AbandonSilent:
+		return s.checkArchiveIsIdle(ctx, cluster)
 	}
-	if isEnding {
-		s.Person.Say("Waiting for EC2 to terminate " + strings.Join(silent, ", ") + ", which may serve until then.")
+	awaitsEC2 := func() bool { return s.silence.isQuorum() && s.silence.isEnding }
+	if awaitsEC2() {
+		s.Person.Say("Waiting for EC2 to terminate " + strings.Join(s.silence.ids, ", ") + ", which may serve until then.")
 	}
-	for end := s.Clock.Now().Add(shutdownWait); isEnding && ctx.Err() == nil && s.Clock.Now().Before(end); {
+	for end := s.Clock.Now().Add(shutdownWait); awaitsEC2() && ctx.Err() == nil && s.Clock.Now().Before(end); {
 		s.Clock.Sleep(ctx, 2*time.Second)
-		silent, isEnding = s.silentQuorum(ctx, voters)
+		s.silence = s.findSilent(ctx, voters)
 	}
-	if len(silent) == 0 {
+	if !s.silence.isQuorum() {
 		return nil
 	}
+	silent := s.silence.ids
 	// It never says to stop an instance, because the group terminates that with its disk.
 	hint := "stop etcd on their machines"
 	if instances := slices.DeleteFunc(slices.Clone(silent), func(id string) bool { return !states.IsInstanceID(id) }); len(instances) > 0 {
 		hint = "reconnect them, or reboot them with aws ec2 reboot-instances --instance-ids " + strings.Join(instances, " ")
 	}
-	if isEnding {
+	if s.silence.isEnding {
 		hint = "run the command again when EC2 lists them as terminated"
 	}
 	return &Refusal{
@@ -54,12 +73,46 @@ func (s *session) checkSilent(ctx context.Context, voters []states.ClaimMember) 
 	}
 }
 
-// silentQuorum returns the voters that may still serve if they are a quorum, and whether EC2 is
-// terminating one of them. A voter that has ended does not count towards the quorum: it may have
-// left the cluster first, which only the silent members would know.
-func (s *session) silentQuorum(ctx context.Context, voters []states.ClaimMember) (ids []string, isEnding bool) {
+// checkArchiveIsIdle refuses if the leader of a cluster still adds marks to the archive, which takes a
+// quorum. After a recent mark, it waits for the next one, or until that is overdue.
+func (s *session) checkArchiveIsIdle(ctx context.Context, cluster uint64) error {
+	if s.Archive == nil || s.isArchiveIdle {
+		return nil
+	}
+	first, _ := archive.NewestMark(ctx, s.Archive, s.Clock.Now()) // the plan says if the archive cannot be read
+	wait := min(first.Time.Add(markOverdue).Sub(s.Clock.Now()), markOverdue)
+	if first.Cluster == cluster && wait > 0 {
+		s.Person.Say(fmt.Sprintf("The silent members have served recently. Watching the archive for up to %s, to see whether they still do.", wait.Round(time.Second)))
+	}
+	for end := s.Clock.Now().Add(wait); first.Cluster == cluster && s.Clock.Now().Before(end); {
+		s.Clock.Sleep(ctx, 2*time.Second)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if next, _ := archive.NewestMark(ctx, s.Archive, s.Clock.Now()); next.Cluster == cluster && next.Time.After(first.Time) {
+			return &Refusal{
+				Err:  fmt.Errorf("%s do not respond here, but %w", strings.Join(s.silence.ids, ", "), ErrServes),
+				Hint: "repair the network between the instances, and do not terminate any",
+			}
+		}
+	}
+	s.isArchiveIdle = true
+	return nil
+}
+
+// tolerated returns how many instances may be silent when the new cluster starts.
+func (s *session) tolerated() int {
+	if s.AbandonSilent {
+		return states.AllSilent
+	}
+	return max(0, s.silence.quorum-1)
+}
+
+// findSilent returns the voters that may still serve. A voter that has ended does not count towards
+// the quorum: it may have left the cluster first, which only the silent members would know.
+func (s *session) findSilent(ctx context.Context, voters []states.ClaimMember) silence {
 	if len(voters) == 0 {
-		return nil, false
+		return silence{}
 	}
 	found, err := s.describe(ctx, idsOf(voters))
 	remaining := slices.DeleteFunc(slices.Clone(voters), func(m states.ClaimMember) bool {
@@ -69,11 +122,8 @@ func (s *session) silentQuorum(ctx context.Context, voters []states.ClaimMember)
 	remaining = slices.DeleteFunc(remaining, func(m states.ClaimMember) bool {
 		return found[m.ID] == types.InstanceStateNameShuttingDown && !slices.Contains(silent, m)
 	})
-	if len(silent) < states.Quorum(len(remaining)) {
-		return nil, false
-	}
-	ids = idsOf(silent)
-	return ids, slices.ContainsFunc(ids, func(id string) bool { return found[id] == types.InstanceStateNameShuttingDown })
+	isEnding := func(m states.ClaimMember) bool { return found[m.ID] == types.InstanceStateNameShuttingDown }
+	return silence{ids: idsOf(silent), quorum: states.Quorum(len(remaining)), isEnding: slices.ContainsFunc(silent, isEnding)}
 }
 
 // stoppedStates include none: EC2 lists a terminated instance only for an hour. A guest can serve
@@ -82,10 +132,10 @@ var stoppedStates = []types.InstanceStateName{"", types.InstanceStateNameStopped
 
 // addAbandoned adds the possible loss of giving up a quorum to the plan.
 func (s *session) addAbandoned(ctx context.Context, p *Plan) {
-	if len(s.abandoned) == 0 {
+	if !s.silence.isQuorum() {
 		return
 	}
-	p.add("Gives up", "%s: the group deletes their disks once the new cluster has replaced them", strings.Join(s.abandoned, ", "))
+	p.add("Gives up", "%s: the group terminates them once the new cluster has replaced them", strings.Join(s.silence.ids, ", "))
 	since := "that the new cluster lacks"
 	if s.Archive != nil {
 		now := s.Clock.Now()

@@ -66,7 +66,7 @@ func TestRecover_SaysWhatAbandoningCanLose(t *testing.T) {
 	ports.AbandonSilent = true
 	_, err := Recover(t.Context(), ports, false)
 	d.expect(err, "", 1)
-	for _, want := range []string{"Gives up", "i-b, i-c: the group deletes their disks", "Can lose"} {
+	for _, want := range []string{"Gives up", "i-b, i-c: the group terminates them", "Can lose"} {
 		if !strings.Contains(d.plan.Text, want) {
 			t.Errorf("the plan lacks %q:\n%s", want, d.plan.Text)
 		}

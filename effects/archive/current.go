@@ -33,29 +33,54 @@ func parseCurrent(name string) (c Current, ok bool) {
 	return c, c.Cluster != 0 && c.name() == name
 }
 
-// NewestMark returns the newest mark of any cluster. It is zero if the last 24 hours have none.
-func NewestMark(ctx context.Context, store Store, now time.Time) (Current, error) {
+// rebootInfix is in the name of an empty object among the marks, between a time and an instance.
+// The daemons list the marks during an outage anyway.
+const rebootInfix = "-rebooted-"
+
+// RecordReboot stores that a daemon has had an instance rebooted.
+func RecordReboot(ctx context.Context, store Store, instance string, at time.Time) error {
+	return createIfAbsent(ctx, store, currentAfter(at)+rebootInfix+instance, strings.NewReader(""))
+}
+
+// Newest is the newest mark, with the reboots that have followed it.
+type Newest struct {
+	Current
+	Rebooted map[string]time.Time // the last reboot of each instance
+}
+
+func (n *Newest) noteReboot(name string) {
+	text, instance, isReboot := strings.Cut(strings.TrimPrefix(name, currentDir), rebootInfix)
+	if at, err := time.Parse(timeInName, text); isReboot && err == nil && at.After(n.Rebooted[instance]) {
+		n.Rebooted[instance] = at
+	}
+}
+
+// NewestMark returns the newest mark of any cluster. The mark is zero if the last 24 hours have none.
+func NewestMark(ctx context.Context, store Store, now time.Time) (Newest, error) {
 	return newestMarkOf(ctx, store, now, "")
 }
 
 // newestMarkOf is [NewestMark] for the clusters whose ID has a prefix.
-func newestMarkOf(ctx context.Context, store Store, now time.Time, prefix string) (Current, error) {
+func newestMarkOf(ctx context.Context, store Store, now time.Time, prefix string) (Newest, error) {
+	newest := Newest{Rebooted: map[string]time.Time{}}
 	before := currentAfter(now.Add(time.Hour)) // later ones are by a writer with a wrong clock
 	// S3 lists only forwards, and a page has 1,000 names: less than 17 hours of marks.
 	for _, age := range []time.Duration{8 * time.Hour, 24 * time.Hour} {
 		after := currentAfter(now.Add(-age))
 		objects, err := store.List(ctx, currentDir, after, before)
 		if err != nil {
-			return Current{}, fmt.Errorf("list the archive's heartbeats: %w", err)
+			return Newest{}, fmt.Errorf("list the archive's heartbeats: %w", err)
 		}
 		for _, o := range slices.Backward(objects) {
 			if c, ok := parseCurrent(o.Name); ok && strings.HasPrefix(ClusterID(c.Cluster), prefix) {
-				return c, nil
+				newest.Current = c
+				return newest, nil
 			}
+			newest.noteReboot(o.Name)
 		}
 		before = after
 	}
-	return Current{}, nil
+	return newest, nil
 }
 
 // marks adds a mark every [Config.MarkEvery] until the context ends. It is a loop of its own,

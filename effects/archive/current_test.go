@@ -348,7 +348,7 @@ func TestNewestMark_FindsItInWeekOfMarks(t *testing.T) {
 	} {
 		s := &counted{Store: store}
 		now := last.Time.Add(c.age).In(time.FixedZone("east", 5*3600))
-		if got, err := NewestMark(t.Context(), s, now); got != c.want || err != nil || s.pages != c.pages {
+		if got, err := NewestMark(t.Context(), s, now); got.Current != c.want || err != nil || s.pages != c.pages {
 			t.Errorf("after %s: %+v in %d pages, %v; want %+v in %d", c.age, got, s.pages, err, c.want, c.pages)
 		}
 	}

@@ -114,7 +114,7 @@ func TestBucket_OnRealServer(t *testing.T) {
 	}
 	newest := archive.Current{Cluster: 0xc1, Time: time.Date(2026, 12, 17, 10, 32, 0, 0, time.UTC)}
 	for age, want := range map[time.Duration]archive.Current{time.Minute: newest, 20 * time.Hour: newest, 25 * time.Hour: {}} {
-		if got, err := archive.NewestMark(t.Context(), b, newest.Time.Add(age)); got != want || err != nil {
+		if got, err := archive.NewestMark(t.Context(), b, newest.Time.Add(age)); got.Current != want || err != nil {
 			t.Errorf("the newest mark after %s is %+v: %v", age, got, err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // Reader implements the port Archive of package effects.
@@ -25,8 +26,8 @@ func NewReader(p Ports) *Reader {
 	}
 }
 
-// NewestMark returns the cluster and the time of the archive's newest mark.
-func (r *Reader) NewestMark(ctx context.Context, now time.Time) (cluster uint64, at time.Time, err error) {
-	mark, err := archive.NewestMark(ctx, r.store, now)
-	return mark.Cluster, mark.Time, err
+// NewestMark returns the archive's newest mark, and the reboots since.
+func (r *Reader) NewestMark(ctx context.Context, now time.Time) (states.Mark, map[string]time.Time, error) {
+	newest, err := archive.NewestMark(ctx, r.store, now)
+	return states.Mark{ReadAt: now, Cluster: newest.Cluster, Time: newest.Time}, newest.Rebooted, err
 }

@@ -23,6 +23,8 @@ var assumptions = []struct {
 	{"operator-policy-suffices", ifPassed("purge", "the stack was created and purged")},
 	{"kms-create-key-conditions", ifPassed("create", "the key was created")},
 	{"several-unhealthy", (*seen).severalUnhealthy},
+	{"rationed-marks", never("no instance fails its status checks while it runs")},
+	{"reboot-keeps-instance", (*seen).rebootKeepsInstance},
 	{"hook-of-dead-host", (*seen).hookOfDeadHost},
 	{"health-in-launch-hook", never("no instance dies in its launch hook")},
 	{"terminate-during-launch-hook", never("neither the program nor the walk makes that request")},

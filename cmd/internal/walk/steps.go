@@ -39,6 +39,7 @@ var allSteps = []step{
 	{name: "rollback", needs: "application", run: (*walk).rollBack, isRead: true, keepsQuorum: true},
 	{name: "cancel", needs: "application", run: (*walk).cancel, isRead: true, keepsQuorum: true},
 	{name: "replace", needs: "application", run: (*walk).replace, isRead: true, keepsQuorum: true},
+	{name: "reboot", needs: "application", run: (*walk).rebootMajority, isRead: true},
 	{name: "lost-majority", needs: "application", run: (*walk).loseMajority, isRead: true, destroys: true},
 	{name: "total-loss", needs: "application", run: (*walk).loseAll, isRead: true, destroys: true},
 	{name: "delete", needs: "application", run: (*walk).delete},
