@@ -64,7 +64,7 @@ func readSettings(ctx context.Context, c *command.Call) (s settings, err error) 
 	}
 	t, err := cluster.Find(ctx, c.Name, c.Command.Flags(), func(_ context.Context, s *cluster.Stack) { s.Variables = nil })
 	if err == nil && t.Stack != nil {
-		s.Variables = t.Stack.Variables // they include the group's other tags
+		s.Variables, err = t.Stack.Variables, t.Stack.Unread // they include the group's other tags
 		maps.DeleteFunc(s.Variables, func(name, value string) bool { return value == "" || !strings.HasPrefix(strings.ToLower(name), "etcd") })
 	}
 	return s, err

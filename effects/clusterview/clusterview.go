@@ -235,15 +235,9 @@ func (g *Group) ask(ctx context.Context, v *View, public bool) error {
 			lifecycle[id], zone[id] = string(i.LifecycleState), aws.ToString(i.AvailabilityZone)
 		}
 	}
-	described, err := g.describe(ctx)
-	var unread []string
-	if err != nil { // as in the outage of any availability zone
-		each, cancel := context.WithTimeout(ctx, describeTimeout)
-		defer cancel()
-		described, unread, _ = effects.DescribeEach(each, g.EC2, slices.Sorted(maps.Keys(lifecycle)), Parallel)
-		if len(described) == 0 {
-			return fmt.Errorf("describe the instances of %s: %w", g.Name, err)
-		}
+	described, unread, err := g.Describe(ctx, slices.Sorted(maps.Keys(lifecycle)), describeTimeout)
+	if err != nil && len(described) == 0 {
+		return err
 	}
 	for _, i := range described { // in any order: the caller sorts them
 		v.Instances = append(v.Instances, instanceOf(&i, lifecycle, public))
@@ -258,8 +252,21 @@ func (g *Group) ask(ctx context.Context, v *View, public bool) error {
 // time left to ask the servers.
 const describeTimeout = 1500 * time.Millisecond
 
-func (g *Group) describe(ctx context.Context) (map[string]ec2types.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+// Describe returns the group's instances by ID. EC2 cannot list them during the outage of any
+// availability zone, so it then queries each of the listed IDs. It returns the error of the list in
+// that case, and the IDs that EC2 cannot describe. The limit applies to each of the two steps.
+func (g *Group) Describe(ctx context.Context, listed []string, limit time.Duration) (described map[string]ec2types.Instance, unread []string, err error) {
+	if described, err = g.list(ctx, limit); err == nil {
+		return described, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	described, unread, _ = effects.DescribeEach(ctx, g.EC2, listed, Parallel)
+	return described, unread, fmt.Errorf("describe the instances of %s: %w", g.Name, err)
+}
+
+func (g *Group) list(ctx context.Context, limit time.Duration) (map[string]ec2types.Instance, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	found := map[string]ec2types.Instance{}
 	pages := ec2.NewDescribeInstancesPaginator(g.EC2, &ec2.DescribeInstancesInput{

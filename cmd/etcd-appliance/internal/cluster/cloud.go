@@ -23,7 +23,7 @@ import (
 )
 
 // detailTimeout bounds the requests without which a view is only less detailed. The caller may lack
-// their permissions, and EC2 cannot list a group's instances during an availability zone outage.
+// their permissions.
 const detailTimeout = 5 * time.Second
 
 // tolerableSkew is above the error of a Date header, which has whole seconds and takes time to arrive.
@@ -49,17 +49,15 @@ func (s *Source) cloud(ctx context.Context) (*status.Cloud, time.Time, error) {
 		return c, now, nil
 	}
 	g := &out.AutoScalingGroups[0]
-	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
+	details, cancel := context.WithTimeout(ctx, detailTimeout)
 	defer cancel()
 	var described []ec2types.Instance
 	var update, refresh *status.Change
 	var all sync.WaitGroup
 	// Auto Scaling notices a terminated instance only after minutes.
-	all.Go(func() {
-		described, _ = taggedInstances(ctx, &awsclient.Clients{Region: s.AWS.Region}, groupTag, s.Group)
-	})
-	all.Go(func() { update = s.update(ctx, g) })
-	all.Go(func() { refresh = s.refresh(ctx) })
+	all.Go(func() { described, _ = describeGroup(ctx, &awsclient.Clients{Region: s.AWS.Region}, g) })
+	all.Go(func() { update = s.update(details, g) })
+	all.Go(func() { refresh = s.refresh(details) })
 	all.Wait()
 	if update != nil && refresh != nil {
 		update.Percent = refresh.Percent

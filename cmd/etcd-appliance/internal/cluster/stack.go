@@ -6,11 +6,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -31,6 +30,9 @@ import (
 
 // GroupPrefix and the name of a cluster are the name of its group in the templates.
 const GroupPrefix = "etcd-cluster-"
+
+// archiveTag is the tag of a group in which the templates repeat the archive's URL, for an outage of EC2.
+const archiveTag = "etcd-appliance:archive"
 
 // KeyDescription is the description that the templates give to the CA key of a cluster.
 func KeyDescription(cluster string) string {
@@ -56,6 +58,9 @@ type Stack struct {
 	KeyAlias     string            // by which new instances find the CA key; empty if they name it otherwise
 	IsDeleted    bool              // CloudFormation still lists it
 	HasNoArchive bool              // it is deleted, and was purged or has never archived
+	// Unread is why EC2 has not returned the launch template. Variables then has only the log group
+	// and the archive, as far as the group's name and tags show them.
+	Unread error
 
 	clients   awsclient.Clients
 	instances []ec2types.Instance // that run, the oldest first
@@ -75,19 +80,25 @@ func findStack(ctx context.Context, name string, here *config.Config) (*Stack, e
 	if err != nil || group != nil && isHere(group, here) {
 		return nil, err
 	}
-	if group != nil {
-		s.Group = *group.AutoScalingGroupName
-		err = s.readVariables(ctx, settings, group)
-	} else if cluster, err := config.ParseClusterName(strings.TrimPrefix(name, GroupPrefix)); err == nil {
-		s.Variables["ETCD_APPLIANCE_LOG_GROUP"] = cloudwatch.GroupOf(cluster)
+	if group == nil {
+		s.assumeLogGroup(name)
+		return s, nil
 	}
-	if err == nil {
-		err = s.Refresh(ctx)
-	}
-	if err != nil {
+	s.Group = *group.AutoScalingGroupName
+	var instances sync.WaitGroup
+	instances.Go(func() { s.readInstances(ctx, group) })
+	defer instances.Wait()
+	if err := s.readVariables(ctx, settings, group); err != nil {
 		return nil, err
 	}
 	return s, nil
+}
+
+// assumeLogGroup sets the log group that the templates give to the cluster of a stack or group.
+func (s *Stack) assumeLogGroup(name string) {
+	if cluster, err := config.ParseClusterName(strings.TrimPrefix(name, GroupPrefix)); err == nil {
+		s.Variables["ETCD_APPLIANCE_LOG_GROUP"] = cloudwatch.GroupOf(cluster)
+	}
 }
 
 // Missing returns the error for a stack without a group.
@@ -140,14 +151,17 @@ func isHere(g *types.AutoScalingGroup, c *config.Config) bool {
 // readVariables reads the settings of a group's daemons: those of its user data, unless a tag has the same name.
 func (s *Stack) readVariables(ctx context.Context, settings aws.Config, g *types.AutoScalingGroup) error {
 	text, err := userDataOf(ctx, settings, g)
-	if err != nil {
-		return fmt.Errorf("read the launch template of %s: %w", *g.AutoScalingGroupName, err)
-	}
 	v := config.VariablesIn(text)
+	if s.Variables = v; err != nil {
+		s.Unread = fmt.Errorf("read the launch template of %s: %w", s.Group, err)
+		s.assumeLogGroup(s.Group)
+	}
 	for _, tag := range g.Tags {
 		v[aws.ToString(tag.Key)] = aws.ToString(tag.Value)
 	}
-	if cmp.Or(v["ETCD_APPLIANCE_HOSTED_ZONE"], v["HOSTED_ZONE"], v["ETCD_APPLIANCE_BUCKET"]) == "" {
+	if s.Unread != nil {
+		v["ETCD_APPLIANCE_ARCHIVE"] = cmp.Or(v["ETCD_APPLIANCE_ARCHIVE"], v[archiveTag])
+	} else if cmp.Or(v["ETCD_APPLIANCE_HOSTED_ZONE"], v["HOSTED_ZONE"], v["ETCD_APPLIANCE_BUCKET"]) == "" {
 		return cli.WithHint(fmt.Errorf("the user data of the group %s has no etcd-appliance settings", *g.AutoScalingGroupName),
 			"add them to the group as tags, such as ETCD_APPLIANCE_HOSTED_ZONE: "+docs.Pages+"install.md#commands")
 	}
@@ -157,7 +171,6 @@ func (s *Stack) readVariables(ctx context.Context, settings aws.Config, g *types
 	v["ETCD_APPLIANCE_AUTHORITY_KEY"] = cmp.Or(v[effects.KeyTag], v["ETCD_APPLIANCE_AUTHORITY_KEY"]) // secure and rekey set the tag
 	v["ETCD_APPLIANCE_GROUP"] = *g.AutoScalingGroupName
 	v["ETCD_APPLIANCE_CLUSTER_NAME"] = cmp.Or(v["ETCD_APPLIANCE_CLUSTER_NAME"], *g.AutoScalingGroupName)
-	s.Variables = v
 	return nil
 }
 
@@ -169,6 +182,8 @@ func userDataOf(ctx context.Context, settings aws.Config, g *types.AutoScalingGr
 	if t == nil || t.LaunchTemplateId == nil {
 		return "", nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, 3*ec2Timeout)
+	defer cancel()
 	out, err := ec2.NewFromConfig(settings).DescribeLaunchTemplateVersions(ctx, &ec2.DescribeLaunchTemplateVersionsInput{
 		LaunchTemplateId: t.LaunchTemplateId, Versions: []string{cmp.Or(aws.ToString(t.Version), "$Default")},
 	})
@@ -177,98 +192,4 @@ func userDataOf(ctx context.Context, settings aws.Config, g *types.AutoScalingGr
 	}
 	text, err := base64.StdEncoding.DecodeString(aws.ToString(out.LaunchTemplateVersions[0].LaunchTemplateData.UserData))
 	return string(text), err
-}
-
-// Refresh reads which instances run. Auto Scaling notices a terminated one only after minutes, so it queries EC2.
-func (s *Stack) Refresh(ctx context.Context) (err error) {
-	if s.instances = nil; s.Group == "" {
-		return nil
-	}
-	s.instances, err = s.running(ctx, groupTag, s.Group)
-	return err
-}
-
-// DrillHosts returns the IDs of the instances that the template drill-host has created for a cluster.
-func (s *Stack) DrillHosts(ctx context.Context, cluster string) ([]string, error) {
-	hosts, err := s.running(ctx, "Name", "etcd-drill-"+cluster)
-	return idsOf(hosts), err
-}
-
-const groupTag = "aws:autoscaling:groupName"
-
-func (s *Stack) running(ctx context.Context, tag, value string) ([]ec2types.Instance, error) {
-	return taggedInstances(ctx, &s.clients, tag, value, ec2types.Filter{Name: aws.String("instance-state-name"), Values: []string{"running"}})
-}
-
-// taggedInstances returns the instances with a tag, the oldest first.
-func taggedInstances(ctx context.Context, api *awsclient.Clients, tag, value string, more ...ec2types.Filter) (found []ec2types.Instance, err error) {
-	filters := append([]ec2types.Filter{{Name: aws.String("tag:" + tag), Values: []string{value}}}, more...)
-	pages := ec2.NewDescribeInstancesPaginator(api, &ec2.DescribeInstancesInput{Filters: filters})
-	for pages.HasMorePages() {
-		page, err := pages.NextPage(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("list the instances of %s: %w", value, err)
-		}
-		for _, r := range page.Reservations {
-			found = append(found, r.Instances...)
-		}
-	}
-	slices.SortStableFunc(found, func(a, b ec2types.Instance) int { return aws.ToTime(a.LaunchTime).Compare(aws.ToTime(b.LaunchTime)) })
-	return found, nil
-}
-
-// Instances returns the IDs of the running instances, the oldest first.
-func (s *Stack) Instances() []string { return idsOf(s.instances) }
-
-func idsOf(instances []ec2types.Instance) (ids []string) {
-	for i := range instances {
-		ids = append(ids, aws.ToString(instances[i].InstanceId))
-	}
-	return ids
-}
-
-// Runs reports whether an instance of the group runs.
-func (s *Stack) Runs(id string) bool {
-	return slices.ContainsFunc(s.instances, func(i ec2types.Instance) bool { return aws.ToString(i.InstanceId) == id })
-}
-
-// ZoneOf returns the availability zone of a running instance.
-func (s *Stack) ZoneOf(id string) string {
-	for i := range s.instances {
-		if in := &s.instances[i]; aws.ToString(in.InstanceId) == id && in.Placement != nil {
-			return aws.ToString(in.Placement.AvailabilityZone)
-		}
-	}
-	return ""
-}
-
-// HasAddress reports whether an address belongs to a running instance.
-func (s *Stack) HasAddress(address string) bool {
-	return slices.ContainsFunc(s.instances, func(i ec2types.Instance) bool {
-		return aws.ToString(i.PrivateIpAddress) == address || aws.ToString(i.PublicIpAddress) == address
-	})
-}
-
-// members returns the client URLs of the running instances.
-func (s *Stack) members(c *config.Config) (urls []string, err error) {
-	for _, address := range s.addresses(c) {
-		urls = append(urls, scheme(c.TLS.Clients.CA != "")+address)
-	}
-	if len(urls) == 0 {
-		err = cli.WithHint(fmt.Errorf("%s has no running instances", s.Group), "etcd-appliance events shows what happened")
-	}
-	return urls, err
-}
-
-func (s *Stack) addresses(c *config.Config) (list []string) {
-	for i := range s.instances {
-		host := s.instances[i].PrivateIpAddress
-		if c.Address == config.PublicAddress {
-			host = s.instances[i].PublicIpAddress
-		}
-		if host != nil {
-			list = append(list, net.JoinHostPort(*host, strconv.Itoa(c.ClientPort)))
-		}
-	}
-	return list
 }

@@ -85,6 +85,10 @@ func (c *Call) locate(ctx context.Context) (notHere, err error) {
 	switch hasInstances := len(s.Instances()) > 0; {
 	case err != nil:
 		return nil, err
+	case s.Unread != nil && !outlives && place == Archive:
+		return nil, cli.WithHint(s.Unread, "to do without EC2, give the group the tag ETCD_APPLIANCE_ARCHIVE with the archive's URL, such as s3://my-backups/prod")
+	case s.Unread != nil && !outlives:
+		return nil, s.Unread
 	case s.Group == "" && !outlives:
 		return nil, cli.WithHint(s.Missing(), cmp.Or(c.spec.IfMissing, cli.HintOf(s.Missing())))
 	case instance != "" && !s.Runs(instance):

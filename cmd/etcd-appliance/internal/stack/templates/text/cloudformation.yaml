@@ -754,6 +754,10 @@ Resources:
           DefaultResult: CONTINUE
       Tags:
         - {Key: Name, Value: !Sub "etcd-cluster-${StackVersion}", PropagateAtLaunch: true}
+        # The commands find the archive by this tag while EC2 cannot return the user data.
+        - Key: etcd-appliance:archive
+          Value: !If [MakeBucket, !Sub "s3://${Bucket}/${StackVersion}", !If [HasArchive, !Sub "s3://${ArchiveBucket}/${StackVersion}", ""]]
+          PropagateAtLaunch: false
 
   # Alarms cannot publish to a topic that is encrypted with alias/aws/sns.
   Topic:

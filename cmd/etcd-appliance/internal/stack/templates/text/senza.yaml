@@ -251,5 +251,6 @@ Resources:
           DefaultResult: CONTINUE
       Tags:
         - {Key: Name, Value: "etcd-cluster-{{SenzaInfo.StackVersion}}", PropagateAtLaunch: true}
+        - {Key: "etcd-appliance:archive", Value: {"Fn::Sub": "s3://${Bucket}/{{SenzaInfo.StackVersion}}"}, PropagateAtLaunch: false}
         - {Key: StackName, Value: etcd-cluster, PropagateAtLaunch: true}
         - {Key: StackVersion, Value: "{{SenzaInfo.StackVersion}}", PropagateAtLaunch: true}

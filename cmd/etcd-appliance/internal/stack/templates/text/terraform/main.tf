@@ -566,8 +566,9 @@ resource "aws_autoscaling_group" "cluster" {
     default_result       = "CONTINUE"
   }
 
+  # The commands find the archive by its tag while EC2 cannot return the user data.
   dynamic "tag" {
-    for_each = merge({ Name = local.name }, var.tags)
+    for_each = merge({ Name = local.name, "etcd-appliance:archive" = local.archive }, var.tags)
     content {
       key                 = tag.key
       value               = tag.value
