@@ -105,17 +105,19 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 	if remedy.Action == Recover {
 		who += ", do not terminate it"
 	}
+	finding := "quorum lost: " + who + "; " + next.text
+	if t.mayBeCutOff() {
+		finding = "this instance reaches no quorum: " + who + "; " + next.text
+	}
 	switch {
 	case next.remedy.Action == CheckOthers:
 		return "this instance reaches no quorum, but " + next.text + ", and do not terminate an instance", next.remedy
-	case next.remedy.Action != "" && t.mayBeCutOff():
-		return "this instance reaches no quorum: " + who + "; " + next.text, next.remedy
 	case next.remedy.Action != "":
-		return "quorum lost: " + who + "; " + next.text, next.remedy
+		return finding, next.remedy
 	case next.willAct && !t.quorumTerminated():
-		return "quorum lost: " + who + "; " + next.text, Remedy{Wait, remedy.Instance}
+		return finding, Remedy{Wait, remedy.Instance}
 	case remedy.Action == CheckOthers:
-		return "quorum lost: " + who + "; " + next.text, remedy
+		return finding, remedy
 	case t.mayBeCutOff():
 		return cutOffText + "; " + next.text, Remedy{CheckOthers, remedy.Instance}
 	case t.isUnreadable() && remedy.Instance == t.Self.ID:
@@ -129,7 +131,7 @@ func (t *turn) describeQuorumLoss() (string, Remedy) {
 	case t.quorumTerminated():
 		return terminatedText + who + "; " + next.text + "; run etcd-appliance recover", remedy
 	}
-	return "quorum lost: " + who + "; " + next.text + "; start the other members, or run etcd-appliance recover if they are lost", remedy
+	return finding + "; start the other members, or run etcd-appliance recover if they are lost", remedy
 }
 
 const terminatedText = "quorum lost: too many members are terminated, so it cannot come back; "

@@ -42,7 +42,8 @@ const (
 	Unlock        Action = "unlock"
 )
 
-// instructions has the text of each action. INSTANCE stands for [Remedy.Instance].
+// instructions has the text of each action. INSTANCE stands for [Remedy.Instance], and THERE ends a
+// command that runs on that instance.
 var instructions = map[Action]string{
 	Wait:          "Wait: the daemons repair this.",
 	Correct:       "Correct the setting, permission or file that the report names.",
@@ -50,12 +51,12 @@ var instructions = map[Action]string{
 	FreeSpace:     "Free space, or raise the limit.",
 	StartMembers:  "Start the other members, and do not terminate an instance.",
 	CheckOthers:   "Check the other instances with `etcd-appliance status`. Only if no member serves, run `etcd-appliance recover`.",
-	Recover:       "Bring the other members back if you can. If they are lost, run `etcd-appliance recover` on INSTANCE.",
+	Recover:       "Bring the other members back if you can. If they are lost, run `etcd-appliance recover THERE`.",
 	Abandon:       "Bring the members back if you can. To give them up, with the writes that only they have, run `etcd-appliance recover --abandon-unreachable`.",
-	AbandonAll:    "Bring the members back if you can. To give them up, with the writes that the archive lacks, run `etcd-appliance restore --cluster --abandon-unreachable` on INSTANCE.",
-	RestoreLatest: "If no member's data can be repaired, run `etcd-appliance restore --cluster` on INSTANCE.",
-	RestoreBackup: "Run `etcd-appliance snapshot restore FILE` on INSTANCE. Without a backup, start an empty cluster.",
-	Approve:       "Inspect the restored data, and approve it with `etcd-appliance restore --cluster` on INSTANCE.",
+	AbandonAll:    "Bring the members back if you can. To give them up, with the writes that the archive lacks, run `etcd-appliance restore --cluster --abandon-unreachable THERE`.",
+	RestoreLatest: "If no member's data can be repaired, run `etcd-appliance restore --cluster THERE`.",
+	RestoreBackup: "Run `etcd-appliance snapshot restore FILE THERE`. Without a backup, start an empty cluster.",
+	Approve:       "Inspect the restored data, and approve it with `etcd-appliance restore --cluster THERE`.",
 	Adopt:         "Start the other members if you can. To continue with this data instead, delete `appliance.json` beside it on INSTANCE, and restart the daemon.",
 	Revive:        "Restart the service on INSTANCE, or reboot it, which can take 6 minutes. Only if neither helps, run `etcd-appliance replace INSTANCE`.",
 	Terminate:     "If you cannot repair INSTANCE, run `etcd-appliance replace INSTANCE`.",
@@ -70,13 +71,35 @@ var instructions = map[Action]string{
 	Unlock:        "If the owner of the lock cannot continue, run `etcd-appliance unlock`.",
 }
 
-// String returns the instruction. Commands are in backquotes. Without an instance, logs shows all of them.
-func (r Remedy) String() string {
-	text := instructions[r.Action]
-	if r.Instance == "" {
+// String returns the instruction. Commands are in backquotes.
+func (r Remedy) String() string { return r.instruction("` on INSTANCE") }
+
+// Elsewhere returns the instruction for a reader who is on no instance. It is empty for an action of
+// a later release.
+func (r Remedy) Elsewhere() string {
+	if r.Instance == "" || r.Action == Recover { // recover finds the newest data itself
+		return r.instruction("`")
+	}
+	return r.instruction(" --instance INSTANCE`")
+}
+
+func (r Remedy) instruction(there string) string {
+	text := strings.ReplaceAll(instructions[r.Action], " THERE`", there)
+	if r.Instance == "" { // logs then shows all instances
 		return strings.NewReplacer("logs INSTANCE", "logs", " INSTANCE`", " INSTANCE`", "INSTANCE", "an instance").Replace(text)
 	}
 	return strings.ReplaceAll(text, "INSTANCE", r.Instance)
+}
+
+// RestoresArchive reports whether an action gives up the data of all members. An action of a later
+// release may do so.
+func (a Action) RestoresArchive() bool {
+	return a == RestoreLatest || a == RestoreBackup || a == AbandonAll || a != "" && instructions[a] == ""
+}
+
+// ReplacesCluster reports whether an action can start a new cluster in place of the present one.
+func (a Action) ReplacesCluster() bool {
+	return a.RestoresArchive() || a == Recover || a == Abandon || a == CheckOthers
 }
 
 // actions lists the remedies that each report can have. The first is the usual one.

@@ -2,6 +2,7 @@ package states
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -132,4 +133,14 @@ func (r *Report) UnmarshalText(text []byte) error {
 
 func compareReports(a, b Report) int {
 	return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Text, b.Text))
+}
+
+// IsOfCluster reports whether a report with this code means the same from any daemon. Other reports can
+// say "this instance", so a reader needs to know their source.
+func (c Code) IsOfCluster() bool {
+	return slices.Contains([]Code{
+		AllLost, ArchiveBehind, ArchiveDamaged, ArchiveGap, DaemonSilent, DatabaseFull, DatabaseNearlyFull, DataKept, DiskSlow, EtcdAlarm, HookMissing,
+		InstanceUnreachable, LaunchFailing, MemberSurplus, MemberUnhealthy, MemberUnknown, RegionUnreachable, TagInvalid, TwoClusters, VotersShareZone,
+		WarmPoolReuse, WritesMissing,
+	}, c)
 }

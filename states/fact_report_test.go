@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"go/ast"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -56,5 +57,25 @@ func TestReport_SurvivesJSON(t *testing.T) {
 	var got []Report
 	if err := json.Unmarshal(text, &got); err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v %v", got, err)
+	}
+}
+
+// The status names no source for these reports.
+func TestReports_OfTheClusterAreNotInTheFirstPerson(t *testing.T) {
+	files, err := filepath.Glob("testdata/*/*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	firstPerson, count := regexp.MustCompile(`report +([a-z_]+):.*\bthis (instance|member|daemon)\b`), 0
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // it can be a directory
+		for _, m := range firstPerson.FindAllSubmatch(text, -1) {
+			if count++; Code(m[1]).IsOfCluster() {
+				t.Errorf("%s: %s", file, m[0])
+			}
+		}
+	}
+	if count == 0 {
+		t.Error("no golden case has a report in the first person")
 	}
 }

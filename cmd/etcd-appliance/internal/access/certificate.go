@@ -345,8 +345,6 @@ func explainRequest(err error, port string) error {
 		return cli.WithHint(err, "check the name; a private hosted zone resolves only in the VPCs that are associated with it")
 	case isUnreachable:
 		return cli.WithHint(err, "the cluster must have RoleCertificates=on (--certificate-port), and its security group must allow this machine on port "+port+": "+docs.Pages+"clients.md#other-kinds-of-clients")
-	case errors.Is(err, issuer.ErrRefused) && strings.Contains(err.Error(), `"" is not a name`):
-		return cli.WithHint(err, "the cluster's release issues no certificates without a user: have the operator update it")
 	}
 	return err
 }

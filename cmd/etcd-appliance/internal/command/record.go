@@ -24,6 +24,7 @@ import (
 // them: it may be the repair during an outage.
 type record struct {
 	logGroup string
+	command  string
 	started  chan error
 	outcome  string // the command's effect on the data
 }
@@ -38,8 +39,8 @@ func (c *Call) RecordIn(ctx context.Context, logGroup string) {
 	if logGroup == "" || c.spec.Changes == Nothing || c.DryRun || c.Query != "" { // a query's sender records it
 		return
 	}
-	r, line := &record{logGroup: logGroup, started: make(chan error, 1)}, c.publicLine()
-	go func() { r.started <- r.add(ctx, "started: "+line) }()
+	r, line := &record{logGroup: logGroup, command: strings.Join(c.path(), " "), started: make(chan error, 1)}, c.publicLine()
+	go func() { r.started <- r.add(ctx, events.Started, line) }()
 	c.record = r
 }
 
@@ -50,24 +51,25 @@ func (c *Call) recordEnd(ctx context.Context, err error) {
 	}
 	unrecorded := <-r.started
 	if unrecorded == nil {
-		unrecorded = r.add(ctx, endOf(ctx, err, c.publicLine()+r.outcome))
+		code, line := endOf(ctx, err, c.publicLine()+r.outcome)
+		unrecorded = r.add(ctx, code, line)
 	}
 	c.warnUnrecorded(unrecorded)
 }
 
-// endOf returns the event for the end of a command line.
-func endOf(ctx context.Context, err error, line string) string {
+// endOf returns how a command line has ended, and its text for the event.
+func endOf(ctx context.Context, err error, line string) (events.Code, string) {
 	switch {
 	case err == nil:
-		return "ended: " + line
+		return events.Ended, line
 	case errors.Is(err, ui.ErrCanceled):
-		return "canceled: " + line
+		return events.Canceled, line
 	case errors.Is(err, ui.ErrAWSContinues):
-		return "interrupted: " + line + " (AWS continues)"
+		return events.Interrupted, line + " (AWS continues)"
 	case ctx.Err() != nil: // the change may still succeed
-		return "interrupted: " + line
+		return events.Interrupted, line
 	}
-	return "failed: " + line
+	return events.Failed, line
 }
 
 func (c *Call) warnUnrecorded(err error) {
@@ -76,9 +78,9 @@ func (c *Call) warnUnrecorded(err error) {
 	}
 }
 
-func (r *record) add(ctx context.Context, what string) error {
+func (r *record) add(ctx context.Context, code events.Code, line string) error {
 	ctx = context.WithoutCancel(ctx)
-	e := events.Event{Time: time.Now().UTC(), Kind: events.Command, What: what, By: whoAmI(ctx)}
+	e := events.Event{Time: time.Now().UTC(), Kind: events.Command, Code: code, Command: r.command, What: string(code) + ": " + line, By: whoAmI(ctx)}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	group, err := cloudwatch.Open(ctx, r.logGroup)

@@ -23,8 +23,8 @@ func TestRecord_TellsInterruptionFromFailure(t *testing.T) {
 		{interrupted, nil, "ended: update"},
 		{t.Context(), errors.New("rolled back"), "failed: update"},
 	} {
-		if got := endOf(c.ctx, c.err, "update"); got != c.want {
-			t.Errorf("%v: got %q, want %q", c.err, got, c.want)
+		if code, line := endOf(c.ctx, c.err, "update"); string(code)+": "+line != c.want {
+			t.Errorf("%v: got %s and %q, want %q", c.err, code, line, c.want)
 		}
 	}
 }

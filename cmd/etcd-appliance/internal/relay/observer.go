@@ -132,7 +132,7 @@ func (q Query[T]) result(ctx context.Context) (any, error) { return q.Run(ctx) }
 func Respond(ctx context.Context, out io.Writer, name string, queries ...Responder) error {
 	i := slices.IndexFunc(queries, func(q Responder) bool { return q.name() == name })
 	if i < 0 {
-		return fmt.Errorf("this release has no query %q", name)
+		return fmt.Errorf("%s %q", noQuery, name)
 	}
 	result, err := queries[i].result(ctx)
 	if err != nil {

@@ -15,7 +15,10 @@ var ErrOlderRelease = errors.New("lacks what this command needs")
 
 // lacking matches how the released programs refuse what came after them. They have no other way to
 // say so, and their texts cannot change.
-var lacking = regexp.MustCompile(`etcd-appliance: ((?:unknown (?:command|flag)|this release has no query)\b.*)`)
+var lacking = regexp.MustCompile(`etcd-appliance: ((?:unknown (?:command|flag)|` + noQuery + `)\b.*)`)
+
+// noQuery passes between releases, so it must stay.
+const noQuery = "this release has no query"
 
 // olderRelease returns [ErrOlderRelease], with the name of the instance's release, if that explains
 // what a failed command has printed. Otherwise it returns nil.

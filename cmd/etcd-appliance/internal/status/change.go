@@ -52,13 +52,11 @@ func (c *Change) title() string {
 // verdict is that of a change that goes well. It advises nothing.
 func (c *Change) verdict(n count) Verdict {
 	cause := fmt.Sprintf("%d of %d members are healthy. %s", n.healthy, max(n.wanted, n.voters), c.Progress)
-	return Verdict{Grade: Busy, Title: c.title(), Cause: strings.TrimSpace(cause)}
+	return Verdict{Grade: Busy, Title: c.title(), Cause: strings.TrimSpace(cause), kind: ofChange}
 }
 
 // IsWorking reports whether a change goes well, and explains all problems.
-func (v *Survey) IsWorking() bool {
-	return v.Change != nil && v.Verdict.Grade == Busy && v.Verdict.Title == v.Change.title()
-}
+func (v *Survey) IsWorking() bool { return v.Verdict.kind == ofChange }
 
 // change returns what is in progress, or nil.
 func (v *Survey) change() *Change {

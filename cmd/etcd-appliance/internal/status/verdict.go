@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +24,16 @@ type Verdict struct {
 	Remedy *Remedy `json:"remedy,omitempty"`
 
 	names states.Report // the problem that it names
+	kind  verdictKind
 }
+
+// verdictKind is where the title of a verdict comes from.
+type verdictKind int
+
+const (
+	ofReport verdictKind = iota + 1
+	ofChange
+)
 
 // Grade says how urgent something is. The page has a CSS class for each.
 type Grade string
@@ -99,20 +107,17 @@ func (v *Survey) attribute(verdict *Verdict, c count) {
 	}
 	p := &v.found[i]
 	if m := v.MemberOf(p.Instance); m != nil && m.votes() {
-		if (v.Remote || p.Instance != v.Here.Instance) && firstPerson.MatchString(p.Text) {
+		if (v.Remote || p.Instance != v.Here.Instance) && !p.Code.IsOfCluster() {
 			verdict.Cause = strings.Replace(verdict.Cause, sentence(p.Text), sentence(p.Instance+" reports: "+p.Text), 1)
 		}
 		return
 	}
 	verdict.Cause = c.String() + " " + sentence(p.Instance+", which is not a voter, reports: "+p.Text)
 	isNew := slices.Contains(unformed, p.Code) || v.StatusOf(p.Instance).isNew()
-	if isNew && verdict.Grade == Warn && verdict.Title == titleOf(p.Code) && !ShowsOwnWrites(p.Report) {
+	if isNew && verdict.Grade == Warn && verdict.kind == ofReport && !ShowsOwnWrites(p.Report) {
 		verdict.Title = "An instance cannot join"
 	}
 }
-
-// firstPerson matches a report in which a daemon does not name its instance.
-var firstPerson = regexp.MustCompile(`\bthis (instance|member|daemon)\b`)
 
 // isNew reports whether the daemon has yet to make its instance a voter.
 func (s *Status) isNew() bool { return s.State == states.Discovering || s.State == states.Joining }
@@ -173,11 +178,16 @@ func (v *Survey) firstReport() *states.Report {
 }
 
 func reported(g Grade, r states.Report) Verdict {
-	title, text := titleOf(r.Code), r.Text
-	if begin, rest, ok := strings.Cut(text, ": "); ok && strings.EqualFold(begin, title) { // the title says it already
-		text = rest
+	return Verdict{Grade: g, Title: titleOf(r.Code), Cause: sentence(withoutTitle(r)), Report: r.Code, names: r, kind: ofReport}
+}
+
+// withoutTitle returns the text of a report without a first part that only repeats its code.
+func withoutTitle(r states.Report) string {
+	text := r.Text
+	if begin, rest, ok := strings.Cut(text, ": "); ok && strings.EqualFold(begin, titleOf(r.Code)) {
+		return rest
 	}
-	return Verdict{Grade: g, Title: title, Cause: sentence(text), Report: r.Code, names: r}
+	return text
 }
 
 // titleOf converts a code to a title: quorum_lost to "Quorum lost".

@@ -195,9 +195,9 @@ func (s *Session) daemonEvents(ctx context.Context, k *stack, since time.Time) [
 func progressOf(sent []events.Event, isCreation bool) (list []event) {
 	for i, e := range sent {
 		isCleared := slices.ContainsFunc(sent[i:], func(later events.Event) bool { return later.Kind == events.Cleared && later.Report == e.Report })
-		failsLaunch := e.What == "the installation failed" || strings.HasPrefix(e.What, "abandon the launch") // see install.sh and states.CompleteHook
+		failsLaunch := e.Code == events.LaunchFailed
 		isFault := e.Kind == events.Raised && !isCleared || failsLaunch
-		if isCreation {
+		if isCreation && !isFault { // the report of a loss that stands has the cause of the failure
 			var isNews bool
 			if e, isNews = e.DuringCreation(); !isNews {
 				continue

@@ -10,16 +10,17 @@ import (
 
 func TestProgress_OfACreationReportsNoTotalLoss(t *testing.T) {
 	const why = "TOTAL LOSS: all instances of the cluster are terminated or have failed: restoring the cluster from its archive"
-	const calm = "an earlier cluster of this name has no instances left: restoring the cluster from its archive"
+	const calm = "an earlier cluster of this name has no instances left"
+	const outage = "clients cannot write"
 	sent := []events.Event{
 		{Kind: events.Raised, Report: states.AllLost, What: "total_loss: " + why},
-		{Kind: events.Cluster, What: "starts a new cluster", Why: why},
-		{Kind: events.Cluster, What: events.OutageBeforeRestore},
+		{Kind: events.Cluster, Code: events.ClusterReplaced, What: "starts a new cluster", Why: why},
+		{Kind: events.Cluster, Code: events.OutageBeforeRestore, What: outage},
 		{Kind: events.Cleared, Report: states.AllLost, What: "total_loss"},
 	}
 	for isCreation, want := range map[bool][]string{
 		true:  {calm, "starts a new cluster (" + calm + ")"},
-		false: {"total_loss: " + why, "starts a new cluster (" + why + ")", events.OutageBeforeRestore, "cleared: total_loss"},
+		false: {"total_loss: " + why, "starts a new cluster (" + why + ")", outage, "cleared: total_loss"},
 	} {
 		var got []string
 		for _, e := range progressOf(sent, isCreation) {

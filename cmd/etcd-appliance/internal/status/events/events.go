@@ -29,9 +29,30 @@ type Event struct {
 	Why string `json:"why,omitempty"`
 	// The code of the report that it concerns.
 	Report states.Code `json:"report,omitempty"`
+	// Identifies the events that a program may need: `launch_failed`, `cluster_replaced` and
+	// `outage_before_restore`, and for a command `started`, `ended`, `failed`, `canceled` or
+	// `interrupted`.
+	Code Code `json:"code,omitempty"`
+	// The name of the operator's command, such as `create`.
+	Command string `json:"command,omitempty"`
 }
 
-// Kind is the stable code of an event.
+// Code identifies an event within its kind. The meaning of a code never changes.
+type Code string
+
+// The codes of events.
+const (
+	LaunchFailed        Code = "launch_failed"         // install.sh writes it too
+	ClusterReplaced     Code = "cluster_replaced"      // a daemon starts a cluster in place of an earlier one
+	OutageBeforeRestore Code = "outage_before_restore" // a restore dates the outage before it
+	Started             Code = "started"
+	Ended               Code = "ended"
+	Failed              Code = "failed"
+	Canceled            Code = "canceled"
+	Interrupted         Code = "interrupted"
+)
+
+// Kind is the subject of an event.
 type Kind string
 
 // The kinds of events.

@@ -13,9 +13,6 @@ import (
 // outageAfter is longer than an election.
 const outageAfter = 10 * time.Second
 
-// OutageBeforeRestore is the text of the event with which a restore dates the outage before it.
-const OutageBeforeRestore = "clients cannot write: no member serves, since this time or earlier"
-
 // outcomes is what a [Recorder] remembers to tell what has happened to the data and the clients.
 type outcomes struct {
 	members  []states.ClaimMember // of the last cluster that is known to have formed
@@ -36,12 +33,16 @@ func (r *Recorder) noteOutcomes(f *states.Observation, d *states.Decision) {
 		r.founding = strings.Join(d.Because, "; ")
 	}
 	if r.founding != "" && slices.ContainsFunc(d.Commands, formsCluster) { // several instances can try, and one gets the claim
-		r.add(f, Event{Kind: Cluster, What: "starts a new cluster", Why: r.founding})
+		e := Event{Kind: Cluster, What: "starts a new cluster", Why: r.founding}
+		if len(r.members) > 0 {
+			e.Code = ClusterReplaced
+		}
+		r.add(f, e)
 		r.founding = ""
 	}
 	if f.Archive.Restored != 0 && f.Disk.Restored && f.Disk.Token != r.restored {
 		if !r.unserved && r.isDown { // after a total loss no member is left to record it
-			r.add(f, Event{Time: r.proven, Kind: Cluster, What: OutageBeforeRestore})
+			r.add(f, Event{Time: r.proven, Kind: Cluster, Code: OutageBeforeRestore, What: "clients cannot write: no member serves, since this time or earlier"})
 		}
 		r.restored, r.unserved, r.isCutOff = f.Disk.Token, true, false
 		r.noteRestore(f)

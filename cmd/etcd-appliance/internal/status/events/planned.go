@@ -1,24 +1,23 @@
 package events
 
 import (
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// totalLoss matches how a daemon says that a cluster has lost all instances. It cannot know that the
-// cluster was deleted on purpose, and that create is bringing it back.
-var totalLoss = regexp.MustCompile(`(` + string(states.AllLost) + `: )?TOTAL LOSS: [^:]*: `)
-
-// DuringCreation returns an event of a stack that is being created, which has no outage to report.
-// isNews is false if nothing is left of it.
+// DuringCreation returns an event of a stack that is being created, which has no outage to report. A
+// daemon cannot know that its cluster was deleted on purpose, and that create is bringing it back.
+// isNews is false if nothing is left of the event.
 func (e Event) DuringCreation() (_ Event, isNews bool) {
-	const calm = "an earlier cluster of this name has no instances left: "
-	e.What = totalLoss.ReplaceAllLiteralString(e.What, calm)
-	e.Why = totalLoss.ReplaceAllLiteralString(e.Why, calm)
-	return e, e.What != OutageBeforeRestore && (e.Kind != Cleared || e.Report != states.AllLost)
+	const calm = "an earlier cluster of this name has no instances left"
+	switch {
+	case e.Code == ClusterReplaced:
+		e.Why = calm
+	case e.Kind == Raised && e.Report == states.AllLost:
+		e.What = calm
+	}
+	return e, e.Code != OutageBeforeRestore && (e.Kind != Cleared || e.Report != states.AllLost)
 }
 
 // restoreStarts is how long a new stack takes to start its restore. It ends the effect of a create
@@ -29,11 +28,11 @@ const restoreStarts = time.Hour
 func WithCreations(all []Event) (list []Event) {
 	var until time.Time
 	for _, e := range all {
-		if state, line, _ := strings.Cut(e.What, ": "); e.Kind == Command && strings.HasPrefix(line+" ", "create ") {
-			switch state {
-			case "started":
+		if e.Command == "create" {
+			switch e.Code {
+			case Started:
 				until = e.Time.Add(restoreStarts)
-			case "interrupted": // AWS continues
+			case Interrupted: // AWS continues
 			default:
 				until = time.Time{}
 			}

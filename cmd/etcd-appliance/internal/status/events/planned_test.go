@@ -1,6 +1,7 @@
 package events
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,13 +23,21 @@ func TestWithCreations_KeepsOnlyRealLosses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var all []Event
 			for _, what := range c.commands {
-				all = append(all, Event{Time: begun, Kind: Command, What: what})
+				code, line, _ := strings.Cut(what, ": ")
+				all = append(all, Event{Time: begun, Kind: Command, Code: Code(code), Command: strings.Fields(line)[0], What: what})
 			}
-			all = append(all, Event{Time: begun.Add(c.after), Kind: Cluster, What: "starts a new cluster", Why: "TOTAL LOSS: all instances are gone: restoring"})
+			all = append(all, Event{Time: begun.Add(c.after), Kind: Cluster, Code: ClusterReplaced, What: "starts a new cluster", Why: "TOTAL LOSS: all instances are gone: restoring"})
 			last := WithCreations(all)[len(all)-1]
 			if got := strings.Contains(last.Text(), "TOTAL LOSS"); got != c.isLoss {
 				t.Errorf("the event is %q, want a total loss: %t", last.Text(), c.isLoss)
 			}
 		})
+	}
+}
+
+func TestWithCreations_ShowsStoredEventsWithoutCode(t *testing.T) {
+	stored := []Event{{Kind: Command, What: "started: create"}, {Kind: Cluster, What: "starts a new cluster", Why: "no member is left"}}
+	if got := WithCreations(stored); !slices.Equal(got, stored) {
+		t.Errorf("got %v, want the stored events", got)
 	}
 }

@@ -49,7 +49,7 @@ func (r *Recorder) Turned(f *states.Observation, d *states.Decision) []Event {
 	r.noteRejection(f)
 	for _, c := range d.Commands {
 		if kind, why := kindOf(c, f, d); kind != "" {
-			r.addOnce(f, Event{Kind: kind, What: c.String(), Why: why})
+			r.addOnce(f, Event{Kind: kind, Code: codeOf(c), What: c.String(), Why: why})
 		}
 	}
 	r.noteReports(f, d.Reports)
@@ -108,6 +108,14 @@ func kindOf(c states.Command, f *states.Observation, d *states.Decision) (kind K
 		}
 	}
 	return "", ""
+}
+
+func codeOf(c states.Command) Code {
+	hook, isHook := c.(states.CompleteHook)
+	if _, isAbandoned := c.(states.AbandonLaunch); isAbandoned || isHook && hook.Abandon {
+		return LaunchFailed
+	}
+	return ""
 }
 
 // causeOf returns why the claim orders a restore.

@@ -21,7 +21,7 @@ report_failure() {
   event=$(tail -n 3 /var/log/cloud-init-output.log | python3 -c '
 import json, sys, time
 event = dict(time=time.strftime("%FT%TZ", time.gmtime()), kind="instance", instance=sys.argv[1],
-             what="the installation failed", why=sys.stdin.read().strip()[-1000:])
+             code="launch_failed", what="the installation failed", why=sys.stdin.read().strip()[-1000:])
 print(json.dumps([dict(timestamp=int(time.time() * 1000), message=json.dumps(event))]))' "$(cat /var/lib/cloud/data/instance-id)")
   aws logs put-log-events --log-group-name "$group" --log-stream-name events --log-events "$event"
 }
