@@ -17,8 +17,8 @@ type Leases interface {
 	Age(ctx context.Context, endpoint string, id int64) (age time.Duration, exists bool, err error)
 }
 
-// daemonLeaseTTL is long, because only a lease that exists tells a silent daemon from one of an
-// earlier release. And under the alarm NOSPACE etcd grants none.
+// daemonLeaseTTL is long, because only a lease that exists tells a silent daemon from
+// another supervisor. And under the alarm NOSPACE etcd grants none.
 const daemonLeaseTTL = time.Hour
 
 // daemonLease returns the ID of the lease of a member's daemon. It must be positive.
@@ -110,13 +110,13 @@ func (e *Effects) setLeases(at time.Time, members []states.Member, renewed map[u
 		byDaemon := leader == e.renewals.leader && last.Sub(e.renewals.at[m.ID]) > leasePrecision
 		switch {
 		case !exists && was < 0:
-			continue
+			last = at
 		case m.Health == states.No: // its daemon cannot renew the lease
 			last = at
 		case !exists, wasSilent && !byDaemon, was >= 0 && last.Before(before.Of[was].Last):
 			last = before.Of[was].Last
 		}
-		now.Of = append(now.Of, states.DaemonLease{Member: m.ID, Last: last})
+		now.Of = append(now.Of, states.DaemonLease{Member: m.ID, Last: last, NeverSeen: !exists && (was < 0 || before.Of[was].NeverSeen)})
 	}
 	e.facts.DaemonLeases, e.renewals = now, renewals{leader, renewed}
 }

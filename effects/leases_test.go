@@ -34,8 +34,8 @@ func TestLeases_StaySilentThroughElection(t *testing.T) {
 		}
 		e.facts.Cluster.Local.Leader = step.leader
 		e.setLeases(at(step.now), []states.Member{{ID: 1, Health: step.health}, {ID: 3}}, renewed)
-		if got := e.facts.DaemonLeases.Of; len(got) != 1 || !got[0].Last.Equal(at(step.want)) {
-			t.Fatalf("%s: %v, want one lease at %v", step.what, got, at(step.want))
+		if got := e.facts.DaemonLeases.Of; !got[0].Last.Equal(at(step.want)) || got[0].NeverSeen || !got[1].NeverSeen || !got[1].Last.Equal(begin) {
+			t.Fatalf("%s: %v, want one lease at %v, and one that is missing since the start", step.what, got, at(step.want))
 		}
 	}
 }

@@ -195,6 +195,7 @@ type stubProcess struct {
 }
 
 func (s *stubProcess) Inspect() states.Process { return s.state }
+func (s *stubProcess) Kill() error             { return s.Stop() }
 func (s *stubProcess) Settle()                 { s.state.Exits = 0 }
 
 func (s *stubProcess) Start(c states.StartEtcd) error {

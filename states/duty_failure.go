@@ -15,6 +15,9 @@ const (
 // certificate.
 func (t *turn) reportFailures(v *verdict) {
 	for i := range t.Failures {
+		if t.Failures[i].Code == TagInvalid { // a follower reads the tags only every few minutes
+			atMost(&v.needs.Group, recheck)
+		}
 		if f := &t.Failures[i]; !f.Passes && f.At.Sub(f.Since) >= reportFailureAfter && t.Now.Sub(f.At) < staleFailure {
 			v.report(f.Code, f.What+": "+f.Error)
 		}

@@ -123,11 +123,11 @@ func TestTakeover_NeedsProofThatOnlyTheLeaderCannotArchive(t *testing.T) {
 		access ArchiveAccess
 		takes  bool
 	}{
-		"it fails while this instance succeeds": {DaemonLease{0xa1, ago(3)}, ArchiveAccess{Yes, ago(1), ago(15)}, true},
-		"S3 has just returned for all":          {DaemonLease{0xa1, ago(8)}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
-		"S3 may just have failed for all":       {DaemonLease{0xa1, ago(1)}, ArchiveAccess{Yes, ago(3), ago(15)}, false},
-		"this instance fails too":               {DaemonLease{0xa1, ago(3)}, ArchiveAccess{No, ago(1), ago(15)}, false},
-		"the sign is an earlier leader's":       {DaemonLease{0xc3, ago(3)}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
+		"it fails while this instance succeeds": {DaemonLease{Member: 0xa1, Last: ago(3)}, ArchiveAccess{Yes, ago(1), ago(15)}, true},
+		"S3 has just returned for all":          {DaemonLease{Member: 0xa1, Last: ago(8)}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
+		"S3 may just have failed for all":       {DaemonLease{Member: 0xa1, Last: ago(1)}, ArchiveAccess{Yes, ago(3), ago(15)}, false},
+		"this instance fails too":               {DaemonLease{Member: 0xa1, Last: ago(3)}, ArchiveAccess{No, ago(1), ago(15)}, false},
+		"the sign is an earlier leader's":       {DaemonLease{Member: 0xc3, Last: ago(3)}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
 		"the leader shows nothing":              {DaemonLease{}, ArchiveAccess{Yes, ago(1), ago(15)}, false},
 	} {
 		d := leader(t, "daemon i-b of releaseetcd wants 3.7 has 3.7", "state Running", "local i-b leader i-a for 1h")
@@ -144,12 +144,13 @@ func TestTakeover_NeedsProofThatLeadersDaemonIsSilent(t *testing.T) {
 		read, moved time.Duration // ago
 		takes       bool
 	}{
-		"silent":                 {[]DaemonLease{{0xa1, epoch.Add(-silentAfter)}}, 0, time.Hour, true},
-		"restarting":             {[]DaemonLease{{0xa1, epoch.Add(-silentAfter + time.Second)}}, 0, time.Hour, false},
-		"of an earlier release":  {nil, 0, time.Hour, false},
-		"a follower's is silent": {[]DaemonLease{{0xc3, epoch.Add(-time.Hour)}}, 0, time.Hour, false},
-		"not read for long":      {[]DaemonLease{{0xa1, epoch.Add(-time.Hour)}}, 21 * time.Second, time.Hour, false},
-		"a move has just failed": {[]DaemonLease{{0xa1, epoch.Add(-time.Hour)}}, 0, time.Second, false},
+		"silent":                 {[]DaemonLease{{Member: 0xa1, Last: epoch.Add(-silentAfter)}}, 0, time.Hour, true},
+		"restarting":             {[]DaemonLease{{Member: 0xa1, Last: epoch.Add(-silentAfter + time.Second)}}, 0, time.Hour, false},
+		"has never had a lease":  {[]DaemonLease{{Member: 0xa1, Last: epoch.Add(-silentAfter), NeverSeen: true}}, 0, time.Hour, true},
+		"not read yet":           {nil, 0, time.Hour, false},
+		"a follower's is silent": {[]DaemonLease{{Member: 0xc3, Last: epoch.Add(-time.Hour)}}, 0, time.Hour, false},
+		"not read for long":      {[]DaemonLease{{Member: 0xa1, Last: epoch.Add(-time.Hour)}}, 21 * time.Second, time.Hour, false},
+		"a move has just failed": {[]DaemonLease{{Member: 0xa1, Last: epoch.Add(-time.Hour)}}, 0, time.Second, false},
 	} {
 		d := leader(t, "daemon i-b of releaseetcd wants 3.7 has 3.7", "state Running", "local i-b leader i-a for 1h")
 		d.o.DaemonLeases, d.o.Upkeep.YieldedAt = DaemonLeases{At: epoch.Add(-c.read), Of: c.of}, epoch.Add(-c.moved)

@@ -33,7 +33,7 @@ func (t *turn) takeLeadership(v *verdict) {
 		if first := t.firstOwnVoter(); t.hasMemberFacts() && first != nil && first.ID == local.MemberID {
 			why = "taking the leadership from the external member at " + leader.Address
 		}
-	case t.daemonSilentFor(leader) >= silentAfter && local.Serves():
+	case t.hasLapsed(t.leaseOf(leader)) && local.Serves() && t.canLease(leader):
 		why = "taking the leadership from " + leader.Name + ", whose daemon does not respond"
 	case t.archivesBetter() && local.Serves():
 		why = "taking the leadership from " + leader.Name + ", which cannot reach the archive"
@@ -57,18 +57,28 @@ func (t *turn) reportSilentDaemons(v *verdict) {
 	for i := range t.Cluster.Members {
 		m := &t.Cluster.Members[i]
 		serves := m.ID == t.Local().Leader || t.State == LeadingHousekeeping && m.Health == Yes
-		if serves && t.daemonSilentFor(m) >= silentAfter {
+		if lease := t.leaseOf(m); serves && t.hasLapsed(lease) && !lease.NeverSeen {
 			v.reports = append(v.reports, Silence(m.Key()))
 		}
 	}
 }
 
-// daemonSilentFor returns for how long a member's daemon is known not to have renewed its lease.
-func (t *turn) daemonSilentFor(m *Member) time.Duration {
+// leaseOf returns the last sign of life of a member's daemon; zero if no current reading shows one.
+func (t *turn) leaseOf(m *Member) DaemonLease {
 	p := &t.DaemonLeases
 	i := slices.IndexFunc(p.Of, func(of DaemonLease) bool { return of.Member == m.ID })
 	if i < 0 || t.Now.Sub(p.At) > 2*RenewEvery || p.At.Before(t.Local().Since) {
-		return 0
+		return DaemonLease{}
 	}
-	return p.At.Sub(p.Of[i].Last)
+	return p.Of[i]
+}
+
+func (t *turn) hasLapsed(lease DaemonLease) bool {
+	return !lease.Last.IsZero() && t.DaemonLeases.At.Sub(lease.Last) >= silentAfter
+}
+
+// canLease reports whether a running daemon of a member would have a lease. A full database grants
+// none, and a daemon takes none beside a server that cannot move the leadership.
+func (t *turn) canLease(m *Member) bool {
+	return !t.leaseOf(m).NeverSeen || t.Local().Alarm == "" && movesLeaderFrom.Less(t.Process.Minor)
 }

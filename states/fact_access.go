@@ -26,7 +26,8 @@ const probeAfter = 10 * time.Second
 func (o *Observation) ProbesArchive() bool {
 	a := &o.Archive
 	if o.Local().leads() {
-		return a.Running && a.behind(o.Now) > a.Interval+probeAfter
+		// An election restarts the writer, which takes as long as its last request hangs.
+		return !a.Started.IsZero() && a.behind(o.Now) > a.Interval+probeAfter || o.ArchiveAccess.Works == No
 	}
 	return a.Configured && o.leaderIsCutOff()
 }

@@ -5,7 +5,7 @@ import "time"
 // DaemonLeases is what etcd shows of the voters' daemons, each of which renews a lease.
 type DaemonLeases struct {
 	At time.Time     // when this daemon last renewed its own lease and read the others; zero if never
-	Of []DaemonLease // by member; it lacks daemons of earlier releases, which have no lease
+	Of []DaemonLease // by member
 	// CutOff is the leader's last sign that it cannot reach the archive; zero if there is none.
 	CutOff DaemonLease
 }
@@ -14,6 +14,9 @@ type DaemonLeases struct {
 type DaemonLease struct {
 	Member uint64
 	Last   time.Time
+	// NeverSeen says that Last is only when the lease was first found missing. The member's daemon may
+	// have died before its first renewal, or another supervisor may run that member.
+	NeverSeen bool
 }
 
 // RenewEvery is the time between two renewals.

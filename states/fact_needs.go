@@ -39,6 +39,7 @@ const (
 	fast        = 150 * time.Millisecond // local and peer requests while something changes
 	medium      = time.Second            // AWS requests while something changes
 	slow        = 10 * time.Second       // AWS requests while a problem persists
+	recheck     = 20 * time.Second       // of a cause that an operator may have repaired
 )
 
 // paceAfter returns how often AWS is queried: often at the beginning of a change, rarely after some

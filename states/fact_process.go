@@ -36,6 +36,27 @@ type Process struct {
 	Clients  string // the URLs at which it listens for clients, from its command line; empty if not known
 	Refused  string // why etcd does not start with the settings of the operator, in its own words
 	Rejected Rejection
+	// Thrashing is since when the running server has used up the memory, and keeps waiting for pages
+	// that the kernel has dropped. It is zero otherwise.
+	Thrashing time.Time
+	Starved   Starvation
+}
+
+// Starvation is how often servers of this daemon have ended for lack of memory.
+type Starvation struct {
+	At    time.Time // the last time; zero if never
+	Count int       // without a pause of [StarvationLasts]
+}
+
+// StarvationLasts is for how long a lack of memory is shown.
+const StarvationLasts = time.Hour
+
+// Again counts one more.
+func (s Starvation) Again(now time.Time) Starvation {
+	if now.Sub(s.At) > StarvationLasts {
+		s.Count = 0
+	}
+	return Starvation{now, s.Count + 1}
 }
 
 // isUp reports whether a server runs, and was not asked to stop.

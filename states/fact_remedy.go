@@ -20,6 +20,7 @@ const (
 	Correct       Action = "correct"
 	Investigate   Action = "investigate"
 	FreeSpace     Action = "free_space"
+	FindClient    Action = "find_client"
 	StartMembers  Action = "start_members"
 	CheckOthers   Action = "check_others"
 	Recover       Action = "recover"
@@ -49,6 +50,7 @@ var instructions = map[Action]string{
 	Correct:       "Correct the setting, permission or file that the report names.",
 	Investigate:   "Read the log: `etcd-appliance logs INSTANCE --level warn`.",
 	FreeSpace:     "Free space, or raise the limit.",
+	FindClient:    "Find the client with `etcd-appliance slow THERE`, and stop it. If its requests are as intended, use an instance type with more memory.",
 	StartMembers:  "Start the other members, and do not terminate an instance.",
 	CheckOthers:   "Check the other instances with `etcd-appliance status`. Only if no member serves, run `etcd-appliance recover`.",
 	Recover:       "Bring the other members back if you can. If they are lost, run `etcd-appliance recover THERE`.",
@@ -134,6 +136,7 @@ var actions = map[Code][]Action{
 	FilesMissing:         {Correct},
 	ForeignData:          {StartMembers, Recover},
 	GroupFailing:         {Correct},
+	GroupSuspended:       {Correct},
 	HookFailing:          {Correct},
 	HookMissing:          {Correct},
 	InstanceUnreachable:  {Replace},
@@ -145,6 +148,7 @@ var actions = map[Code][]Action{
 	MemberSurplus:        {Return},
 	MemberUnhealthy:      {Investigate, Terminate},
 	MemberUnknown:        {Correct},
+	MemoryExhausted:      {FindClient},
 	MetadataFailing:      {Correct},
 	PeersFailing:         {Correct},
 	QuorumLost:           {Recover, CheckOthers, RestoreLatest, RestoreBackup, Approve, Wait, Abandon, AbandonAll},

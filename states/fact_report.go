@@ -42,6 +42,7 @@ const (
 	EtcdCrashLoop       Code = "etcd_crash_loop"
 	EtcdNotInstalled    Code = "etcd_not_installed"
 	ForeignData         Code = "foreign_data"
+	GroupSuspended      Code = "group_suspended"
 	HookMissing         Code = "hook_missing"
 	InstanceUnreachable Code = "instance_unreachable"
 	InstanceWarned      Code = "instance_warned"
@@ -52,6 +53,7 @@ const (
 	MemberSurplus       Code = "member_surplus"
 	MemberUnhealthy     Code = "member_unhealthy"
 	MemberUnknown       Code = "member_unknown"
+	MemoryExhausted     Code = "memory_exhausted"
 	QuorumLost          Code = "quorum_lost"
 	RegionUnreachable   Code = "region_unreachable"
 	RemovalBlocked      Code = "removal_blocked"
@@ -111,8 +113,8 @@ func Unreachable(instance string) Report {
 func Codes() []Code {
 	return []Code{
 		ArchiveBehind, ArchiveDamaged, ArchiveGap, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DaemonSilent, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
-		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, HookFailing, HookMissing, InstanceUnreachable, InstanceWarned,
-		JoinBlocked, JoinSlow, LaunchFailing, MemberIsolated, MemberSurplus, MemberUnhealthy, MemberUnknown, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
+		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, GroupSuspended, HookFailing, HookMissing, InstanceUnreachable, InstanceWarned,
+		JoinBlocked, JoinSlow, LaunchFailing, MemberIsolated, MemberSurplus, MemberUnhealthy, MemberUnknown, MemoryExhausted, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
 		RestartBlocked, RestoreFailed, SecurityGroupFailing, SettingsRefused, TagInvalid, TerminationUnsafe, AllLost, TwoClusters, UpgradeBlocked, UpgradeFailed, UpgradeLockHeld, UpgradeSlow,
 		VotersShareZone, WaitingForFiles, WarmPoolReuse, WritesMissing, ZoneFailing,
 	}
@@ -139,8 +141,8 @@ func compareReports(a, b Report) int {
 // say "this instance", so a reader needs to know their source.
 func (c Code) IsOfCluster() bool {
 	return slices.Contains([]Code{
-		AllLost, ArchiveBehind, ArchiveDamaged, ArchiveGap, DaemonSilent, DatabaseFull, DatabaseNearlyFull, DataKept, DiskSlow, EtcdAlarm, HookMissing,
-		InstanceUnreachable, LaunchFailing, MemberSurplus, MemberUnhealthy, MemberUnknown, RegionUnreachable, TagInvalid, TwoClusters, VotersShareZone,
+		AllLost, ArchiveBehind, ArchiveDamaged, ArchiveGap, DaemonSilent, DatabaseFull, DatabaseNearlyFull, DataKept, DiskSlow, EtcdAlarm, GroupSuspended, HookMissing,
+		InstanceUnreachable, LaunchFailing, MemberSurplus, MemberUnhealthy, MemberUnknown, MemoryExhausted, RegionUnreachable, TagInvalid, TwoClusters, VotersShareZone,
 		WarmPoolReuse, WritesMissing,
 	}, c)
 }

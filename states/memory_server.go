@@ -12,6 +12,7 @@ type serverMemory struct {
 	firstTurnAt  time.Time // of this daemon
 	lastLeaderAt time.Time // when the server last had a leader
 
+	lastAnswering  time.Time // the last server that has responded
 	lastKnown      time.Time // the last server that ran on the data of a known cluster
 	lastCluster    uint64    // that cluster
 	lastToken      string    // of the last restored data on which a server ran
@@ -26,6 +27,9 @@ func (s *serverMemory) advance(o *Observation, commands []Command, isExpelled bo
 	s.firstTurnAt = cmp.Or(s.firstTurnAt, o.Now)
 	if o.Local().hasLeader() {
 		s.lastLeaderAt = o.Now
+	}
+	if p.Running == Yes && o.Local().Answers == Yes {
+		s.lastAnswering = p.Started
 	}
 	if p.Running == Yes && o.Disk.Cluster != 0 {
 		s.lastKnown, s.lastCluster = p.Started, o.Disk.Cluster

@@ -13,6 +13,9 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case StartEtcd:
 		return refusedStart(o, c)
 	case StopEtcd:
+		if c.IsThrashing {
+			return unless(o.Process.Running == Yes && !o.Process.Thrashing.IsZero(), "no server thrashes")
+		}
 		return refusedStop(o, s)
 	case SetAsideData:
 		if !c.Keep && (replacedData(o) && !strings.HasSuffix(o.Claim.Record.Token, "-auto") || o.Disk.Swapped) {

@@ -203,7 +203,9 @@ func (t *turn) reportMembers(v *verdict) {
 	}
 	t.reportAlarm(v)
 	t.reportDatabase(v)
-	v.reports = append(v.reports, t.Group.Lacks...)
+	if v.reports = append(v.reports, t.Group.Lacks...); len(t.Group.Lacks) > 0 {
+		atMost(&v.needs.Group, recheck)
+	}
 	if t.Group.Known != Yes {
 		v.needs.Group = medium
 	}

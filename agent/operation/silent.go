@@ -141,7 +141,7 @@ func (s *session) addAbandoned(ctx context.Context, p *Plan) {
 		now := s.Clock.Now()
 		// If the archive cannot be read, the plan says so elsewhere.
 		if mark, _ := archive.NewestMark(ctx, s.Archive, now); mark.Cluster != 0 {
-			p.add("Last seen", "serving at %s UTC, %s ago, according to the archive", mark.Time.UTC().Format(time.DateTime), now.Sub(mark.Time).Round(time.Second))
+			p.add("Last seen", "serving at %s UTC, %s ago, according to the archive, which records that once a minute", mark.Time.UTC().Format(time.DateTime), now.Sub(mark.Time).Round(time.Second))
 			since = "since they last wrote to the archive"
 		}
 	}

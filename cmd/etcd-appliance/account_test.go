@@ -113,7 +113,7 @@ func TestAccount_ExplainsWhatIsWrong(t *testing.T) {
 		code int
 		want string
 	}{
-		"status --stack prod --profile sso":          {69, "no valid AWS credentials.*hint: log in with aws sso login"},
+		"status --stack prod --profile sso":          {69, "no valid AWS credentials.*hint: log in with aws login, aws sso login"},
 		"delete --stack prod --profile ssso":         {1, "ssso.*list-profiles"},
 		"status --stack prod --profile=":             {78, "--profile is empty"},
 		"events --stack prod --region frankfurt":     {78, `"frankfurt" is not a region`},

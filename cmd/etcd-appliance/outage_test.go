@@ -72,3 +72,24 @@ func TestCommands_ReadLogsAndArchiveWithoutEC2(t *testing.T) {
 	expectRun(t, "", 1, "read the launch template of etcd-cluster-prod", "kept", "list", "prod")
 	expectRun(t, "", 1, "read the launch template of etcd-cluster-prod", "settings", "prod")
 }
+
+func TestReplace_RefusesWhileLaunchIsSuspended(t *testing.T) {
+	m := newManagedInstance(t, "")
+	settings, err := awsclient.Settings(t.Context())
+	if err == nil {
+		_, err = autoscaling.NewFromConfig(settings).SuspendProcesses(t.Context(), &autoscaling.SuspendProcessesInput{
+			AutoScalingGroupName: aws.String("prod"), ScalingProcesses: []string{"Launch", "AZRebalance"},
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	const refusal = `has suspended Launch, so no replacement would start.*resume-processes --auto-scaling-group-name "prod" --scaling-processes Launch\n`
+	m.expect(t, "", 1, refusal, "replace prod --force --yes "+m.ID)
+	m.expect(t, "", 1, refusal, "roll prod --to 3.7 --replace --yes")
+	m.cloud.Do(func(c *awsfake.Cloud) {
+		if in := c.Instances(); len(in) != 1 || in[0].Lifecycle != "InService" {
+			t.Errorf("the instances are %+v, want one in service", in)
+		}
+	})
+}

@@ -75,6 +75,7 @@ func describeGroup(ctx context.Context, groups cluster.Groups) (replace.Group, e
 		return replace.Group{}, err
 	}
 	g := replace.Group{Name: groups[0].Name, Desired: int(aws.ToInt32(all[0].DesiredCapacity)), Lifecycle: map[string]string{}}
+	g.Blocked = cluster.CheckReplaces(&all[0])
 	for _, in := range all[0].Instances {
 		g.Lifecycle[aws.ToString(in.InstanceId)] = string(in.LifecycleState)
 	}

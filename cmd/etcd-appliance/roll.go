@@ -216,7 +216,7 @@ func (f *rollFlags) check(ctx context.Context, call *command.Call, groups cluste
 		}
 	}
 	if f.replace { // the new instances may have other servers
-		return nil
+		return groups.CheckReplaces(ctx)
 	}
 	return roll.CheckInstalled(ctx, o, func(what string) { call.Show("Unchecked", "%s", what) })
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -28,7 +29,7 @@ func newSlowCommand() *cobra.Command {
 		Short: "diagnose high latency",
 		Long: `Find out why a cluster is slow. The command measures all members for 10 seconds,
 and lists the likely causes with what to do about each. It looks at disks, the
-network, large requests, defragmentation and, on an instance, the CPU.
+network, large requests, defragmentation and, on an instance, CPU and memory.
 
 On an instance, it also names the busiest clients of that member. To choose the
 instance, use --instance.
@@ -59,6 +60,12 @@ Run it while the cluster is slow. It changes nothing.`,
 		members, host := measureAll(ctx, etcd.Web.Metrics, list, leader, measure)
 		if ctx.Err() != nil {
 			return ctx.Err()
+		}
+		if host.Name != "" { // etcd's metrics begin anew with each restart
+			host.Memory = hostmemory.Read()
+			if own, err := c.Daemon(ctx); err == nil && own.Member.OutOfMemory != nil && time.Since(*own.Member.OutOfMemory) < 5*time.Minute {
+				host.OutOfMemory = *own.Member.OutOfMemory
+			}
 		}
 		if slices.ContainsFunc(members, func(m slow.Member) bool { return len(m.Clients) > 0 }) {
 			// A cluster that is too slow for this read is the one that needs the result.

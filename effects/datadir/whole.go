@@ -102,10 +102,10 @@ func (w WholeFile) publish(draft *os.File) error {
 	return os.Rename(draft.Name(), w.Path)
 }
 
-// Scratch returns a new directory for temporary files below a parent, or below [os.TempDir] if that
+// Scratch returns a new directory for temporary files below a parent, or below [LargeTempDir] if that
 // is empty. If the process dies before it calls remove, the next one that writes there deletes it.
 func Scratch(parent string) (dir string, remove func(), err error) {
-	held, err := createPartial(cmp.Or(parent, os.TempDir()), func(path string) (*os.File, error) {
+	held, err := createPartial(cmp.Or(parent, LargeTempDir()), func(path string) (*os.File, error) {
 		if err := os.Mkdir(path, 0o700); err != nil {
 			return nil, err
 		}
@@ -115,6 +115,15 @@ func Scratch(parent string) (dir string, remove func(), err error) {
 		return "", nil, err
 	}
 	return held.Name(), func() { _ = errors.Join(os.RemoveAll(held.Name()), held.Close()) }, nil
+}
+
+// LargeTempDir returns a directory for temporary files of the size of a database. /tmp is memory on
+// Amazon Linux, but in a container it is the only one that can be written.
+func LargeTempDir() string {
+	if os.Getenv("TMPDIR") == "" && unix.Access("/var/tmp", unix.W_OK) == nil {
+		return "/var/tmp"
+	}
+	return os.TempDir()
 }
 
 // partialPrefix starts the name of whatever is incomplete. No pattern for the final name matches it.

@@ -1,6 +1,7 @@
 package etcdproc
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,30 +21,34 @@ const (
 )
 
 // catchUpEntries returns how many entries fit into the memory that they may take.
-func catchUpEntries(dataDir string) int {
-	bound := int64(catchUpMemory)
-	if memory, _, err := machine(); err == nil {
-		bound = min(bound, memory/16)
-	}
-	return int(min(catchUpMax, max(catchUpMin, bound/entrySize(dataDir))))
+func catchUpEntries(dataDir string, memory int64) int {
+	wanted := min(catchUpMax, max(catchUpMin, min(catchUpMemory, memory/16)/entrySize(dataDir)))
+	return fittingEntries(int(wanted), dataDir, memory)
 }
 
-// entrySize returns the mean size of the newest entries. The file names of the write-ahead log contain the index of their first entry (storage/wal
-// walName).
+// fittingEntries lowers a number of entries that would take more than an eighth of the memory. A server
+// keeps them there, and at its start it reads all entries since its last snapshot. So one that large
+// values have filled does not fill again.
+func fittingEntries(wanted int, dataDir string, memory int64) int {
+	if memory == 0 {
+		return wanted
+	}
+	return min(wanted, int(max(100, memory/8/entrySize(dataDir))))
+}
+
+// entrySize returns the largest mean size of the entries in a file of the write-ahead log. The names of
+// the files contain the index of their first entry (storage/wal walName).
 func entrySize(dataDir string) int64 {
 	files, _ := filepath.Glob(filepath.Join(dataDir, "member", "wal", "*.wal")) // sorted
-	var bytes, entries int64
+	var size int64
 	for i := 0; i+1 < len(files); i++ {
 		info, err := os.Stat(files[i])
 		first, next := firstEntry(files[i]), firstEntry(files[i+1])
 		if err == nil && next > first {
-			bytes, entries = bytes+info.Size(), entries+next-first
+			size = max(size, 1, info.Size()/(next-first))
 		}
 	}
-	if entries == 0 {
-		return usualEntry
-	}
-	return max(1, bytes/entries)
+	return cmp.Or(size, usualEntry)
 }
 
 func firstEntry(file string) (index int64) {

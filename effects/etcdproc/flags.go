@@ -46,7 +46,7 @@ var flags = []flag{
 	// Off by default up to 3.0.
 	{"strict-reconfig-check", "2.3", "", always, func(*Options, *states.StartEtcd) string { return "true" }},
 	// 100000 by default from 3.2 to 3.5, which makes restarts long.
-	{"snapshot-count", "2.3", "", always, func(o *Options, _ *states.StartEtcd) string { return strconv.Itoa(o.SnapshotCount) }},
+	{"snapshot-count", "2.3", "", always, func(o *Options, _ *states.StartEtcd) string { return snapshotCount(o) }},
 	{"experimental-snapshot-catchup-entries", "3.5.14", "3.6", always, func(o *Options, _ *states.StartEtcd) string { return catchUp(o) }},
 	{"snapshot-catchup-entries", "3.6", "", always, func(o *Options, _ *states.StartEtcd) string { return catchUp(o) }},
 	{"quota-backend-bytes", "3.0", "", always, func(o *Options, _ *states.StartEtcd) string { return quota(o) }},
@@ -137,7 +137,11 @@ func featureGates(o *Options, s *states.StartEtcd) string {
 	return strings.Join(gates, ",")
 }
 
-func catchUp(o *Options) string { return strconv.Itoa(catchUpEntries(o.DataDir)) }
+func catchUp(o *Options) string { return strconv.Itoa(catchUpEntries(o.DataDir, o.memory)) }
+
+func snapshotCount(o *Options) string {
+	return strconv.Itoa(fittingEntries(o.SnapshotCount, o.DataDir, o.memory))
+}
 
 func valueIf(when bool, value string) string {
 	if when {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -23,7 +24,7 @@ func (s *Supervisor) launch(start states.StartEtcd) (cmd *exec.Cmd, settings []s
 		return nil, nil, fmt.Errorf("no etcd %s installed: %w", start.Minor, err)
 	}
 	o := s.o
-	o.retrying = s.Inspect().Exits > 0
+	o.retrying, o.memory = s.Inspect().Exits > 0, hostmemory.Read().Total
 	if dependOnPatch(start.Minor) {
 		if o.version, err = s.releases.version(exe); err != nil {
 			s.o.Log.Warn().Err(err).Msg("the patch version of etcd is unknown: it gets only the flags that every patch has")
@@ -41,7 +42,7 @@ func (s *Supervisor) launch(start states.StartEtcd) (cmd *exec.Cmd, settings []s
 
 	args := arguments(&o, start)
 	cmd = exec.Command(exe, args...)
-	cmd.Env = environment(os.Environ(), args, o.operator())
+	cmd.Env = withRuntime(environment(os.Environ(), args, o.operator()), o.memory)
 	// A file, not a pipe: a Go program is killed by SIGPIPE if nothing reads its standard output any more (os/signal).
 	cmd.Stdout, cmd.Stderr = out, out
 	// A process group of its own, so that a Ctrl-C meant for the daemon does not reach etcd.

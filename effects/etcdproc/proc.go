@@ -65,7 +65,7 @@ func (id procID) signal(sig unix.Signal) error {
 
 // startedAt returns the start time by the wall clock.
 func (id procID) startedAt(now time.Time) time.Time {
-	_, uptime, err := machine()
+	uptime, err := sinceBoot()
 	if err != nil {
 		return now
 	}

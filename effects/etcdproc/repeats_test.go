@@ -35,6 +35,9 @@ func TestCatchUpEntries_FitIntoMemory(t *testing.T) {
 		{"no log yet", nil, usualEntry},
 		{"one file", map[string]int64{"0000000000000000-0000000000000000.wal": 64 << 20}, usualEntry},
 		{"small entries", map[string]int64{"0000000000000001-0000000000000000.wal": 64 << 20, "0000000000000002-0000000000010000.wal": 1}, 1024},
+		{"large entries after small ones", map[string]int64{
+			"0000000000000001-0000000000000000.wal": 64 << 20, "0000000000000002-0000000000010000.wal": 64 << 20, "0000000000000003-0000000000010040.wal": 1,
+		}, 1 << 20},
 		{"large entries", map[string]int64{"0000000000000001-0000000000000000.wal": 64 << 20, "0000000000000002-0000000000000040.wal": 1}, 1 << 20},
 	} {
 		dir := t.TempDir()
@@ -48,7 +51,7 @@ func TestCatchUpEntries_FitIntoMemory(t *testing.T) {
 		if size := entrySize(dir); size != c.size {
 			t.Errorf("%s: entries of %d bytes, want %d", c.what, size, c.size)
 		}
-		if n := int64(catchUpEntries(dir)); n < catchUpMin || n > catchUpMax || n > catchUpMin && n*c.size > catchUpMemory {
+		if n := int64(catchUpEntries(dir, 1<<30)); n < min(catchUpMin, 128<<20/c.size) || n > catchUpMax || n*c.size > 128<<20 {
 			t.Errorf("%s: %d entries", c.what, n)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -49,6 +50,7 @@ type Options struct {
 	Now  func() time.Time // time.Now when nil
 
 	kept     []string       // what the operator had set when etcd last served, if it does not start with what is set now
+	memory   int64          // of the machine, in bytes; 0 if it is not known
 	retrying bool           // the last start has failed
 	version  states.Version // of the server that is started, if its flags depend on the patch
 }
@@ -121,6 +123,7 @@ type Supervisor struct {
 	refused string // why etcd does not start with the settings of the operator
 
 	rejected states.Rejection
+	starved  states.Starvation
 }
 
 // live is a running etcd.
@@ -130,6 +133,9 @@ type live struct {
 	killed   bool        // after the grace period
 	stopping bool        // it was asked to stop
 	kill     *time.Timer // while it is stopping, or must stop by itself
+	starved  bool        // it was killed because it thrashed
+	kills    int64       // see [hostmemory.Memory.Kills]; when it started
+	ended    chan struct{}
 }
 
 // New returns a supervisor, which has adopted the etcd that runs on this data directory, if there is one.
@@ -187,7 +193,7 @@ func (s *Supervisor) Inspect() states.Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.proc
-	p.Refused, p.Rejected = s.refused, s.rejected
+	p.Refused, p.Rejected, p.Starved = s.refused, s.rejected, s.starved
 	return p
 }
 
@@ -278,7 +284,7 @@ func (s *Supervisor) killLate(l *live) {
 
 // begin stores that an etcd runs. It is called with control held, as are noteUnstarted and adopt.
 func (s *Supervisor) begin(l *live, minor states.MinorVersion, args []string, started time.Time) {
-	s.live = l
+	s.live, l.kills, l.ended = l, hostmemory.Read().Kills, make(chan struct{})
 	clients := ""
 	if len(args) > 0 {
 		clients = cmp.Or(valueOf("listen-client-urls", args), "http://localhost:2379") // etcd's default
@@ -286,6 +292,7 @@ func (s *Supervisor) begin(l *live, minor states.MinorVersion, args []string, st
 	s.update(func(p *states.Process) {
 		*p = states.Process{Running: states.Yes, PID: l.id.PID, Minor: minor, Started: started, Exits: p.Exits, Quota: quotaOf(args), Clients: clients}
 	})
+	go s.watchMemory(l)
 	go s.o.Wake()
 }
 
@@ -307,17 +314,26 @@ func (s *Supervisor) ended(l *live, e end) {
 		l.kill.Stop()
 	}
 	s.live = nil
+	close(l.ended)
 	s.tail.drain()
-	reason, detail := classify(e, l.stopping, s.tail.lastOutput())
+	out := s.tail.lastOutput()
+	reason, detail := classify(e, l.stopping, out)
+	isStarved := reason != states.ExitRemoved && reason != states.ExitStopped && l.ranOutOfMemory(e, out)
+	if isStarved { // whatever code was running then, its data is not at fault
+		reason, detail = states.ExitCrash, "out of memory, "+e.String()
+	}
 	s.removePID()
-	if e.known && e.signal == 0 && (reason == states.ExitCrash || reason == states.ExitRefused) && s.served != nil && !slices.Equal(l.settings, s.served) {
+	if e.known && e.signal == 0 && !isStarved && (reason == states.ExitCrash || reason == states.ExitRefused) && s.served != nil && !slices.Equal(l.settings, s.served) {
 		s.failed = detail
 	}
 	s.update(func(p *states.Process) {
 		now := s.o.Now()
 		exits := p.Exits + 1
-		if reason == states.ExitStopped {
+		switch {
+		case reason == states.ExitStopped:
 			exits = 0
+		case isStarved: // clients cause it, and a longer pause would only keep the quorum away
+			exits, s.starved = 1, s.starved.Again(now)
 		}
 		*p = states.Process{Running: states.No, Minor: p.Minor, Started: p.Started, Exited: now, Reason: reason, Exits: exits, Detail: detail}
 		p.Killed = l.killed || e.signal == unix.SIGKILL

@@ -13,9 +13,8 @@ func endsWithParent() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// machine returns the size of the memory, and the time since the boot.
-func machine() (memory int64, uptime time.Duration, err error) {
+func sinceBoot() (time.Duration, error) {
 	var info unix.Sysinfo_t
-	err = unix.Sysinfo(&info)
-	return int64(info.Totalram) * int64(info.Unit), time.Duration(info.Uptime) * time.Second, err //nolint:gosec // far below 2^63
+	err := unix.Sysinfo(&info)
+	return time.Duration(info.Uptime) * time.Second, err
 }

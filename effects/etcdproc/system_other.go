@@ -15,4 +15,4 @@ func pidfdOpen(int, int) (int, error) { return -1, errors.ErrUnsupported }
 // endsWithParent leaves the child in the terminal's process group, so that Ctrl-C ends it too.
 func endsWithParent() *syscall.SysProcAttr { return nil }
 
-func machine() (memory int64, uptime time.Duration, err error) { return 0, 0, errors.ErrUnsupported }
+func sinceBoot() (time.Duration, error) { return 0, errors.ErrUnsupported }

@@ -46,7 +46,7 @@ func TestArguments(t *testing.T) {
 	start := states.StartEtcd{Name: "i-1", Address: "10.0.0.1", Token: "tok", Cluster: []states.ClaimMember{{ID: "i-1", Address: "10.0.0.1"}, {Address: "10.0.0.2"}}}
 	common := "--name=i-1 --data-dir=/d --listen-peer-urls=http://10.0.0.1:2380 --listen-client-urls=http://10.0.0.1:2379 " +
 		"--advertise-client-urls=http://10.0.0.1:2379 --initial-advertise-peer-urls=http://10.0.0.1:2380 "
-	settings, catchUp := "--strict-reconfig-check=true --snapshot-count=10000 ", fmt.Sprintf("snapshot-catchup-entries=%d ", catchUpEntries("/d"))
+	settings, catchUp := "--strict-reconfig-check=true --snapshot-count=10000 ", fmt.Sprintf("snapshot-catchup-entries=%d ", catchUpEntries("/d", 0))
 	for _, tc := range []struct {
 		minor states.MinorVersion
 		state states.ClusterState

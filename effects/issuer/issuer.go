@@ -240,7 +240,7 @@ func (i *Issuer) allows(records grants.Records, session, name string) (role Role
 	case user == "" && name == "":
 		return "", "", refuse(http.StatusForbidden, "%s is not admitted: an operator can do that with: etcd-appliance admit %s NAME --prefix PREFIX --no-user --role %[1]s", role, i.Cluster)
 	case user == "":
-		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance admit %s %[2]s --role %[1]s", role, name, i.Cluster)
+		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance admit %s %[2]s --role %[1]s; a new user also needs --prefix PREFIX", role, name, i.Cluster)
 	case name != "" && name != grants.NameOf(user):
 		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s, but only %s: use --user %[3]s", role, name, grants.NameOf(user))
 	}

@@ -126,6 +126,11 @@ func (v processView) Inspect() states.Process {
 	return p
 }
 
+func (v processView) Kill() error {
+	v.world.Crash(v.ID)
+	return nil
+}
+
 func (v processView) Settle() { v.exits[v.supervisor] = 0 }
 
 func (v processView) Start(start states.StartEtcd) error {

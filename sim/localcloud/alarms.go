@@ -262,8 +262,12 @@ func (m *monitoring) describe(a *alarm) cbor.Map {
 	for _, action := range a.AlarmActions {
 		actions = append(actions, cbor.String(action))
 	}
-	return cbor.Map{
+	described := cbor.Map{
 		"AlarmName": cbor.String(a.AlarmName), "StateValue": cbor.String(state), "StateReason": cbor.String(reason),
 		"ActionsEnabled": cbor.Bool(true), "AlarmActions": actions,
 	}
+	if !a.set.at.IsZero() { // the time of a change by the metric is not kept
+		described["StateUpdatedTimestamp"] = &cbor.Tag{ID: 1, Value: cbor.Float64(float64(a.set.at.UnixMilli()) / 1000)}
+	}
+	return described
 }

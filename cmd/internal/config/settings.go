@@ -182,7 +182,7 @@ func rareFlags(fs *pflag.FlagSet, c *Config) {
 	define(fs, "etcd-version-prev X.Y", &c.EtcdVersionPrev, "", Optional(ParseMinor),
 		"unused; accepted for compatibility with stups-etcd-cluster",
 		"If it is set, it must be older than --etcd-version.")
-	define(fs, "snapshot-count N", &c.SnapshotCount, "5000", ParseCount, "number of Raft entries between etcd's internal snapshots")
+	define(fs, "snapshot-count N", &c.SnapshotCount, "5000", ParseCount, "number of Raft entries between etcd's internal snapshots; fewer if they would not fit into memory")
 	define(fs, "tag-interval DURATION", &c.TagInterval, "5m", ParseDuration, "longest interval between reads of the group's tags")
 	define(fs, "compact-after DURATION", &c.CompactAfter, "1h", parseAge, "compact revisions older than this; off if your clients compact")
 	define(fs, "upgrade-soak DURATION", &c.UpgradeSoak, "30s", ParseDuration,

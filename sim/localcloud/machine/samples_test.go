@@ -32,8 +32,8 @@ type sample struct {
 	Healthy  bool
 	Problems []string
 	Verdict  struct {
-		Grade, Title, Cause string
-		Remedy              *struct{ Action, Instance, Text string }
+		Grade, Title, Cause, Report string
+		Remedy                      *struct{ Action, Instance, Text string }
 	}
 	Members    []struct{ Instance, Role, Health string }
 	NonMembers []struct{ ID string }
@@ -48,8 +48,9 @@ type fact struct {
 
 // expected is what status must show during a step.
 type expected struct {
-	titles string // a pattern for one of them
-	isCalm bool   // nothing goes wrong
+	titles  string // a pattern for one of them
+	isCalm  bool   // nothing goes wrong
+	lasting string // a pattern for the reports that are still true when the cluster is whole
 }
 
 // sampled runs status throughout a step, and then compares each output with the rig's facts. A wrong
@@ -207,7 +208,8 @@ func (s *sample) liesAboutMembers(facts []fact, want expected) (lies []string) {
 	lie(isBad, func(f fact) bool { return len(f.serving()) > 0 }, "clients are served")
 	lie(!isBad, func(f fact) bool { return len(f.serving()) == 0 }, "no client is served")
 	lie(s.Healthy, func(f fact) bool { return len(f.serving()) != 3 }, "the cluster is not whole")
-	lie(!s.Healthy, func(f fact) bool {
+	lasts := want.lasting != "" && regexp.MustCompile(want.lasting).MatchString(s.Verdict.Report)
+	lie(!s.Healthy && !lasts, func(f fact) bool {
 		return !f.isUpdating() && f.Settled(3) == nil &&
 			!slices.ContainsFunc(f.Instances, func(i clusterview.Instance) bool { return i.Lifecycle != "" && i.Lifecycle != "InService" })
 	}, "the cluster is whole")

@@ -151,7 +151,7 @@ func TestWalk(t *testing.T) {
 	var expected []string
 	if os.Getenv("STEPS") == "" {
 		expected = []string{"cloudformation:CreateStack", "cloudformation:ExecuteChangeSet", "kms:PutKeyPolicy", "s3:DeleteObjectVersion", "ssm:SendCommand"}
-		mustMatch(t, "the report", report, `\ntotal-loss +passed +\S+ +\d+ +[\d.]+ s\n.*in cancel, the update's new instance went first.*PASSED: 12 of 12`)
+		mustMatch(t, "the report", report, `\ntotal-loss +passed +\S+ +\d+ +[\d.]+ s\n.*in cancel, the update's new instance went first.*PASSED: 13 of 13`)
 	}
 	keptToPolicies(t, expected...)
 }

@@ -18,6 +18,7 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -63,7 +64,7 @@ func (s *Source) cloud(ctx context.Context) (*status.Cloud, time.Time, error) {
 		update.Percent = refresh.Percent
 	}
 	c.Group, c.Rollout = groupOf(g, described, now), cmp.Or(update, refresh)
-	c.Marked, c.ShuttingDown = markedIn(g), shuttingDown(described)
+	c.Marked, c.ShuttingDown, c.Suspension = markedIn(g), shuttingDown(described), effects.Suspension(g)
 	return c, time.Now().Add(skew), nil
 }
 

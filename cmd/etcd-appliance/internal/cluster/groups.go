@@ -178,9 +178,30 @@ func (g Groups) Shrink(ctx context.Context, size int32) error {
 	return nil
 }
 
-// Terminate terminates an instance of the groups, which its group replaces.
+// CheckReplaces returns an error if one of the groups would not replace a terminated instance, or
+// has suspended one of the other processes.
+func (g Groups) CheckReplaces(ctx context.Context, more ...string) error {
+	all, err := g.Describe(ctx)
+	for i := 0; err == nil && i < len(all); i++ {
+		err = CheckReplaces(&all[i], more...)
+	}
+	return err
+}
+
+// CheckReplaces is [Groups.CheckReplaces] for a group that has been read.
+func CheckReplaces(g *types.AutoScalingGroup, more ...string) error {
+	if resume, err := effects.CheckProcesses(g, append([]string{"Launch", "Terminate"}, more...)...); err != nil {
+		return cli.WithHint(err, "run "+resume)
+	}
+	return nil
+}
+
+// Terminate terminates an instance of the groups, unless no other would replace it.
 func (g Groups) Terminate(ctx context.Context, instance string) error {
 	one, err := g.groupOf(ctx, instance)
+	if err == nil {
+		err = Groups{*one}.CheckReplaces(ctx)
+	}
 	if err != nil {
 		return err
 	}

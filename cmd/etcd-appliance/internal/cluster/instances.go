@@ -65,6 +65,11 @@ func (s *Stack) readInstances(ctx context.Context, g *types.AutoScalingGroup) {
 	}
 }
 
+// isStarting reports whether no instance has run for long enough to be installed.
+func (s *Stack) isStarting() bool {
+	return !slices.ContainsFunc(s.instances, func(in ec2types.Instance) bool { return time.Since(aws.ToTime(in.LaunchTime)) > 5*time.Minute })
+}
+
 // DrillHosts returns the IDs of the instances that the template drill-host has created for a cluster.
 func (s *Stack) DrillHosts(ctx context.Context, cluster string) (ids []string, err error) {
 	pages := ec2.NewDescribeInstancesPaginator(&s.clients, &ec2.DescribeInstancesInput{Filters: []ec2types.Filter{

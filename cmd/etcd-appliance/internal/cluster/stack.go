@@ -34,6 +34,10 @@ const GroupPrefix = "etcd-cluster-"
 // archiveTag is the tag of a group in which the templates repeat the archive's URL, for an outage of EC2.
 const archiveTag = "etcd-appliance:archive"
 
+// RotationTag has the IDs of the old and the new key of the last rotation. The daemons' tag does not
+// show which of its two keys is the new one. Like that tag, the instance role cannot set it.
+const RotationTag = "etcd-key-rotation"
+
 // KeyDescription is the description that the templates give to the CA key of a cluster.
 func KeyDescription(cluster string) string {
 	return "Certificate authority of the etcd cluster " + cluster

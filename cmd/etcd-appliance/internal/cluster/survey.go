@@ -136,6 +136,8 @@ func (c *Cluster) ExplainLog(err error) error {
 	case s == nil || err == nil:
 	case s.Group == "" && errors.Is(err, cloudwatch.ErrNothing):
 		return s.Missing()
+	case errors.Is(err, cloudwatch.ErrNothing) && s.isStarting():
+		return cli.WithHint(err, "the instances are still starting: check again in a minute")
 	case s.Login() != "":
 		return cli.WithHint(err, "add --instance "+s.Instances()[0]+", or log in and run the command there with sudo:\n  "+s.Login())
 	}

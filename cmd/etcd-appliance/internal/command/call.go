@@ -187,7 +187,7 @@ func (c *Call) explain(err error) error {
 	case errors.Is(err, awsclient.ErrMFA):
 		return cli.WithHint(err, "run the command again with the next code; AWS accepts each code once")
 	case errors.Is(err, awsclient.ErrCredentials):
-		return cli.WithHint(err, "log in with aws sso login or aws configure, or choose another --profile; then run the command again")
+		return cli.WithHint(err, "log in with aws login, aws sso login or aws configure, or choose another --profile; then run the command again")
 	case cli.HintOf(err) != "":
 		return cli.WithHint(err, c.Complete(cli.HintOf(err)))
 	}

@@ -18,6 +18,8 @@ import (
 // mention matches a command line in a text, up to where it must end. One after sudo is for an instance.
 var mention = regexp.MustCompile("(sudo (?:--preserve-env )?)?etcd-appliance( [a-z][^`;\n]*)")
 
+var awsCommand = regexp.MustCompile(`aws ssm start-session|aws autoscaling resume-processes`)
+
 // Complete makes the command lines in a text work on this machine: they get this call's account and
 // cluster. So a pasted line cannot reach a cluster of the same name elsewhere.
 func (c *Call) Complete(text string) string {
@@ -25,7 +27,7 @@ func (c *Call) Complete(text string) string {
 	for {
 		m := mention.FindStringSubmatchIndex(text)
 		if m == nil {
-			return strings.ReplaceAll(done+text, "aws ssm start-session", "aws"+accountOf(root)+" ssm start-session")
+			return awsCommand.ReplaceAllStringFunc(done+text, func(line string) string { return "aws" + accountOf(root) + line[len("aws"):] })
 		}
 		cmd, rest := commandAt(root, text[m[4]:m[5]])
 		path := text[m[4] : m[5]-len(rest)]

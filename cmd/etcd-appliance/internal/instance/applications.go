@@ -10,6 +10,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -56,7 +57,7 @@ func explainAlarm(ctx context.Context, c *config.Config, board *status.Board, lo
 		if logged = text; text == "" || text == explained || c.LogGroup == "" {
 			return
 		}
-		switch isDone, err := cloudwatch.ExplainExpiry(ctx, own.Cluster, text); {
+		switch isDone, err := cloudwatch.Notify(ctx, own.Cluster, monitoring.CertificateAlarm, cloudwatch.News{Text: text, Key: text}); {
 		case isDone:
 			explained = text
 		case err != nil && failure != text:

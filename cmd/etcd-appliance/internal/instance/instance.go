@@ -127,6 +127,9 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		go watchIssued(watching, &c, v3, board)
 		go explainAlarm(watching, &c, board, log.With().Str("component", "certificates").Logger())
 	}
+	if c.LogGroup != "" && !c.DryRun {
+		go announceProblems(watching, board, log.With().Str("component", "cloudwatch").Logger())
+	}
 	if c.TLS.CertificatePort != 0 && c.HasAuthority() && !c.DryRun {
 		renewal.whenReady(watching, func() {
 			clients := &awsclient.Clients{Called: board.Called}

@@ -35,12 +35,22 @@ locate() {
   fi
 }
 
-# query ARGUMENT... runs a short command, and prints its output if it succeeds.
+# expire FILE deletes a file after the lease.
+expire() { setsid sh -c 'for _ in $(seq "$2"); do [ -e "$1" ] && sleep 1; done; rm -f "$1"' sh "$1" "$lease" >/dev/null 2>&1 & }
+
+# query ARGUMENT... runs a short command, and prints its output if it succeeds. If that does not fit
+# into a response, it prints its name and the number of its parts instead.
 query() {
   locate
   output=$(HOME="${HOME:-/root}" $program "$@" </dev/null) || exit
-  printf %s "$output" | pack
+  output=$(printf %s "$output" | pack)
+  [ ${#output} -gt 16000 ] || { printf %s "$output"; return; }
+  answer=$(mktemp "$jobs/answer.XXXXXXXXXX") && printf %s "$output" >"$answer" && expire "$answer" || exit
+  printf 'answer %s\nparts %d\n' "${answer##*.}" $(((${#output} + 15999) / 16000))
 }
+
+# answer_part NAME N prints a part of a long output, counted from 0.
+answer_part() { dd if="$jobs/answer.$1" bs=16000 skip="$2" count=1 status=none; }
 
 release() { locate && $program version </dev/null; }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -90,8 +91,31 @@ func (o *Observer) ask(ctx context.Context, instance, query string) (string, err
 	}
 	if err != nil {
 		o.offer = offer{} // a reboot deletes the private key
+		return "", err
 	}
-	return text, err
+	if name := valueOf(text, "answer"); name != "" {
+		return c.collect(ctx, prelude, name, valueOf(text, "parts"))
+	}
+	return text, nil
+}
+
+// mostParts of an answer are read well within its lease. They hold about 500 KB, compressed.
+const mostParts = 40
+
+// collect reads an answer that is longer than the 24,000 characters of a response.
+func (c *channel) collect(ctx context.Context, prelude, name, parts string) (text string, err error) {
+	n, err := strconv.Atoi(parts)
+	if err != nil || n > mostParts {
+		return "", fmt.Errorf("the answer has %s parts, and at most %d pass through Systems Manager: run the command on an instance", parts, mostParts)
+	}
+	for i := range n {
+		part, err := c.run(ctx, prelude, call("answer_part", name, strconv.Itoa(i)))
+		if err != nil {
+			return "", err
+		}
+		text += part
+	}
+	return text, nil
 }
 
 // Query is a request to the members that is safe to repeat. Its name and the JSON fields of T pass

@@ -40,7 +40,7 @@ func TestObserver_MovesToAnInstanceThatResponds(t *testing.T) {
 func TestObserver_TakesNoFailureForAResult(t *testing.T) {
 	for name, script := range map[string]string{
 		"failed": `echo '"a"'; exit 1`, "silent": "", "not JSON": "echo Usage",
-		"cut off": `printf '"%s"' "$(head -c 30000 /dev/urandom | base64 -w0)"`,
+		"too long": `printf '"%s"' "$(head -c 600000 /dev/urandom | base64 -w0)"`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newInstance(t, script).observer()
@@ -48,6 +48,13 @@ func TestObserver_TakesNoFailureForAResult(t *testing.T) {
 				t.Errorf("returns %.20q", got)
 			}
 		})
+	}
+}
+
+func TestObserver_ReadsAnAnswerThatIsLongerThanAResponse(t *testing.T) {
+	o := newInstance(t, `printf '"%s"' "$(head -c 60000 /dev/urandom | base64 -w0)"`).observer()
+	if got, err := (Query[[]byte]{}).Through(t.Context(), o); err != nil || len(got) != 60000 {
+		t.Errorf("got %d bytes: %v", len(got), err)
 	}
 }
 

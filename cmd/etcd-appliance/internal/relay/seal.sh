@@ -20,7 +20,7 @@ offer_key() {
   mkdir -p -m 700 "$jobs" && pair=$($program relay key) || exit
   private=$jobs/key.${pair#* }
   (umask 077 && echo "${pair% *}" >"$private") || exit
-  setsid sh -c 'for _ in $(seq "$2"); do [ -e "$1" ] && sleep 1; done; rm -f "$1"' sh "$private" "$lease" >/dev/null 2>&1 &
+  expire "$private"
   echo "key ${pair#* }"
 }
 

@@ -44,6 +44,9 @@ func (s *Snapshot) own() Own {
 		Answers: Fact{local.Answers}, Applied: local.Applied, Alarm: local.Alarm,
 		PID: p.PID, Exits: p.Exits, Exited: known(p.Exited), Detail: p.Detail, Data: Data{f.Disk.State},
 	}
+	if f.Now.Sub(p.Starved.At) < states.StarvationLasts {
+		own.OutOfMemory = known(p.Starved.At)
+	}
 	if local.Answers == states.Yes {
 		own.ID, own.Role = hex(local.MemberID), roleOf(local.Learner, true, local.MemberID, local.Leader)
 	}

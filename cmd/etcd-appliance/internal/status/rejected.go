@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -34,6 +35,9 @@ func (v *Survey) notices() (list []string) {
 		if r := s.Rejected; r != nil && !slices.Contains(causes, r.Why) {
 			causes = append(causes, r.Why)
 			list = append(list, fmt.Sprintf("the client at %s could not connect to %s %s ago: %s", r.From, s.Instance, ago(s.At, r.At), r.Why))
+		}
+		if at := s.Member.OutOfMemory; at != nil && !v.isReported(states.MemoryExhausted, s.Instance) {
+			list = append(list, fmt.Sprintf("etcd on %s ran out of memory %s ago: %sreports.md#%s", s.Instance, ago(v.now(), *at), docs.Pages, states.MemoryExhausted))
 		}
 	}
 	for _, text := range []string{v.migrationNotice(), v.zoneNotice(), v.rotationNotice()} {

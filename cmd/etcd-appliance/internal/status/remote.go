@@ -82,6 +82,10 @@ func (v *Survey) judgeOutdated(last *Status) {
 		Cause: "The instances are gone, their daemons are down, or they cannot reach CloudWatch. To see what happened last, run etcd-appliance events.",
 	}
 	v.Problems = []string{"no running instance sends its status; the status below is " + ago(v.At, last.At) + " old"}
+	for _, report := range v.cloud.Suspension {
+		v.Problems, v.Verdict.Report = append(v.Problems, report.String()), report.Code
+		v.Verdict.Cause += " " + sentence(report.Text)
+	}
 	for _, instance := range v.silentMembers() {
 		report := states.Silence(instance)
 		v.Problems = append(v.Problems, report.String())

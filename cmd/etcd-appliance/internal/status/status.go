@@ -126,6 +126,8 @@ type Own struct {
 	Exits int `json:"exits,omitempty"`
 	// When etcd last exited.
 	Exited *time.Time `json:"exited,omitempty"`
+	// When etcd last ran out of memory, if that was in the last hour.
+	OutOfMemory *time.Time `json:"outOfMemory,omitempty"`
 	// etcd's exit status and last output.
 	Detail string `json:"detail,omitempty"`
 	// What the data directory holds: `empty`, `member` (a member's data), `broken` or `unknown`.

@@ -39,18 +39,12 @@ type Vitals struct {
 // as this daemon can make it alone.
 func (b *Board) Vitals(s *Snapshot) Vitals {
 	now, f := b.Now(), &s.Facts
-	alive, _ := s.Alive(now)
 	own := surveyOf(b.Status(s))
-	judgesMembers := s.Decision.To == states.LeadingHousekeeping && now.Sub(s.grown) >= replaceTime
-	isWhole := s.healthyVoters() >= f.Group.Desired
-	problems := slices.DeleteFunc(own.found, func(p problem) bool {
-		return p.ofApplication || alive && (p.ofMembers && !judgesMembers || p.isExpected && isWhole)
-	})
 	restored := slices.ContainsFunc(s.Events, func(e events.Event) bool { return e.Kind == events.Restore && now.Sub(e.Time) < restoreNews })
 	v := Vitals{
 		// The repair of a full database disarms the alarm again and again, for moments.
 		Serving:  countTrue(own.Verdict.Grade != Bad && s.takesWrites(now) && now.Sub(s.alarmed) >= lastingAfter),
-		Problems: len(problems),
+		Problems: len(s.problems(own, now)),
 		Restored: countTrue(restored),
 		Expiring: len(own.Here.ExpiryWarnings()),
 	}
@@ -58,6 +52,23 @@ func (b *Board) Vitals(s *Snapshot) Vitals {
 		v.ArchiveAge = new(now.Sub(f.Archive.Complete).Round(time.Second).Seconds())
 	}
 	return v
+}
+
+// Problems returns what [Vitals.Problems] counts. A condition that is no report has no code.
+func (b *Board) Problems(s *Snapshot) []states.Report {
+	return s.problems(surveyOf(b.Status(s)), b.Now())
+}
+
+func (s *Snapshot) problems(own *Survey, now time.Time) (list []states.Report) {
+	alive, _ := s.Alive(now)
+	judgesMembers := s.Decision.To == states.LeadingHousekeeping && now.Sub(s.grown) >= replaceTime
+	isWhole := s.healthyVoters() >= s.Facts.Group.Desired
+	for _, p := range own.found {
+		if isLeftOut := p.ofApplication || alive && (p.ofMembers && !judgesMembers || p.isExpected && isWhole); !isLeftOut {
+			list = append(list, p.Report)
+		}
+	}
+	return list
 }
 
 func countTrue(conditions ...bool) int {

@@ -18,6 +18,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 )
 
 // Send restores a snapshot through an instance. It uploads the file, unless the argument is a URL.
@@ -29,7 +30,7 @@ func Send(ctx context.Context, c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	in, err := openArgument(ctx, c, os.TempDir())
+	in, err := openArgument(ctx, c, datadir.LargeTempDir())
 	if err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func (d *Drill) Check(ctx context.Context) error {
 		return v.Settled(v.Desired)
 	})
 	if err == nil {
-		err = errors.Join(v.Settled(v.Desired), d.checkHooks(ctx))
+		err = errors.Join(v.Settled(v.Desired), d.checkHooks(ctx), d.Groups.CheckReplaces(ctx, "HealthCheck", "ReplaceUnhealthy", "InstanceRefresh"))
 	}
 	if err != nil {
 		return err

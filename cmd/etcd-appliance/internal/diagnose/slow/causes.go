@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -23,10 +24,12 @@ type Member struct {
 	ClientsErr error    // why they are not known, although it runs here
 }
 
-// Host is how the processors of an instance were used, as parts of one.
+// Host is how the processors and the memory of an instance were used.
 type Host struct {
-	Name         string // empty: not known
-	Busy, Stolen float64
+	Name         string  // empty: not known
+	Busy, Stolen float64 // parts of one
+	Memory       hostmemory.Memory
+	OutOfMemory  time.Time // when its etcd last ran out of it; zero if that is long ago, or not known
 }
 
 // Cause is why clients may have to wait.
@@ -49,7 +52,7 @@ const (
 
 // Causes returns all causes, the likeliest first, and what was measured and is usual.
 func Causes(members []Member, host Host) (causes []Cause, usual []string) {
-	for _, look := range []func([]Member, Host) ([]Cause, string){changing, disks, network, requests, processors} {
+	for _, look := range []func([]Member, Host) ([]Cause, string){memory, changing, disks, network, requests, processors} {
 		found, rest := look(members, host)
 		causes = append(causes, found...)
 		if rest != "" {
@@ -58,6 +61,28 @@ func Causes(members []Member, host Host) (causes []Cause, usual []string) {
 	}
 	slices.SortStableFunc(causes, func(a, b Cause) int { return cmp.Compare(b.delay, a.delay) })
 	return causes, usual
+}
+
+// memory finds out whether this instance has enough of it. Large responses and large values fill it, so
+// the client that moves the most bytes is the likeliest cause.
+func memory(members []Member, host Host) ([]Cause, string) {
+	i := slices.IndexFunc(members, func(m Member) bool { return m.IsHere })
+	left := fmt.Sprintf("%s has %s of its %s of memory available", host.Name, size(float64(host.Memory.Available)), size(float64(host.Memory.Total)))
+	text := left + "."
+	switch {
+	case i < 0 || host.Memory.Total == 0:
+		return nil, ""
+	case !host.OutOfMemory.IsZero():
+		text = fmt.Sprintf("etcd on %s ran out of memory at %s UTC.", host.Name, host.OutOfMemory.UTC().Format(time.TimeOnly))
+	case !host.Memory.IsShort():
+		return nil, left
+	}
+	if clients := members[i].Clients; len(clients) > 0 {
+		top := &clients[0]
+		text += fmt.Sprintf(" %s is its busiest client: it reads %s and sends %s per second.", top.title(), size(top.Reads), size(top.Writes))
+	}
+	const do = "Have that client paginate large ranges (limit), write smaller values, or open fewer watches. Otherwise use an instance type with more memory."
+	return []Cause{{text, do, 2000}}, ""
 }
 
 // changing finds members that answer no client, or slowly, because they are defragmenting or sending their database.

@@ -25,6 +25,7 @@ type Group struct {
 	Name      string
 	Desired   int
 	Lifecycle map[string]string // by instance ID
+	Blocked   error             // why it would launch no replacement
 }
 
 func (g *Group) isLeaving(id string) bool { return strings.HasPrefix(g.Lifecycle[id], "Terminat") }
@@ -62,6 +63,8 @@ func (r *Replacement) Run(ctx context.Context) error {
 			return nil
 		}
 		return r.await(ctx)
+	case g.Blocked != nil: // also with --force, which could only shrink the cluster
+		return fmt.Errorf("nothing was changed: %w", g.Blocked)
 	}
 	p := r.plan(ctx)
 	r.show(&p, &g)

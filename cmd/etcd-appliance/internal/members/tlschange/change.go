@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -122,6 +123,9 @@ func (s *change) apply(ctx context.Context, tags map[string]string, done func([]
 		records, lockErr := cluster.Ask(ctx, s.cluster, s.locks())
 		p := rollout.Progress{Mark: fmt.Sprint(s.shown), Waiting: cmp.Or(err, lockErr)}
 		p.Done = p.Waiting == nil && records.Lock.Owner == "" && done(members)
+		if !p.Done && p.Waiting == nil && records.Lock.Owner == "" { // the owner of the lock is expected to be down
+			p.Waiting = firstUnhealthy(members)
+		}
 		if halted := records.Halt; !p.Done && lockErr == nil && halted.Owner != "" {
 			return p, cli.WithHint(fmt.Errorf("the change failed on %s and is halted: %s", halted.Owner, halted.Why),
 				"fix the cause, clear the halt with etcd-appliance unlock, and run the same command again")
@@ -155,4 +159,12 @@ func (s *change) takeBack(ctx context.Context, had string, tags map[string]strin
 		fmt.Fprintln(s.Out, "The change is canceled, and no member has changed.")
 	}
 	return err
+}
+
+// firstUnhealthy names a member for which the others wait before they restart.
+func firstUnhealthy(members []states.Member) error {
+	if i := slices.IndexFunc(members, func(m states.Member) bool { return m.Health == states.No }); i >= 0 {
+		return fmt.Errorf("%s does not respond, and must return or be removed first", members[i].Key())
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/wait"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
@@ -22,10 +24,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
-
-// rotationTag has the IDs of the old and the new key of the last rotation. The daemons' tag does not
-// show which of its two keys is the new one. Like that tag, the instance role cannot set it.
-const rotationTag = "etcd-key-rotation"
 
 // findKeys finds the old and the new key. The new one stays nil if it is to be created.
 func (r *rekeyer) findKeys(ctx context.Context, call *command.Call, c *config.Config) (err error) {
@@ -43,7 +41,7 @@ func (r *rekeyer) findKeys(ctx context.Context, call *command.Call, c *config.Co
 	if err != nil {
 		return err
 	}
-	recorded, err := groups.TagValues(ctx, rotationTag)
+	recorded, err := groups.TagValues(ctx, cluster.RotationTag)
 	if err != nil {
 		return err
 	}
@@ -125,7 +123,13 @@ func (r *rekeyer) createKey(ctx context.Context) error {
 	}
 	id := aws.ToString(out.KeyMetadata.KeyId)
 	r.Say("Created the key " + id + ".")
-	if r.fresh, err = connect.Key(ctx, id); err != nil { // KMS is eventually consistent
+	// KMS is eventually consistent, and can deny for a while that the key exists.
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	if err := wait.For(ctx, time.Second, func() (err error) {
+		r.fresh, err = connect.Key(ctx, id)
+		return err
+	}); err != nil {
 		return cli.WithHint(err, "run the command again with --new-key "+id)
 	}
 	return nil

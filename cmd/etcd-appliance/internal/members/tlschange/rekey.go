@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -246,7 +247,7 @@ func (r *rekeyer) renew(ctx context.Context, members []states.Member) error {
 			return err
 		}
 	}
-	if err := r.groups.Tag(ctx, map[string]string{rotationTag: r.old.ID() + " " + r.fresh.ID()}); err != nil {
+	if err := r.groups.Tag(ctx, map[string]string{cluster.RotationTag: r.old.ID() + " " + r.fresh.ID()}); err != nil {
 		return cli.WithHint(err, "run the command again with --new-key "+r.fresh.ID())
 	}
 	return r.take(ctx, members, r.steps(members))

@@ -101,16 +101,16 @@ func (s *Session) readChangeSet(ctx context.Context, c *changeSet) (done bool, e
 	// shows it as a refusal, and changes nothing either.
 	reason := aws.ToString(out.StatusReason)
 	if out.Status == types.ChangeSetStatusFailed && !strings.Contains(reason, "didn't contain changes") && !strings.Contains(reason, "No updates are to be performed") {
-		return true, fmt.Errorf("CloudFormation refuses the update: %s%s", reason, s.validationErrors(ctx, c))
+		return true, fmt.Errorf("CloudFormation refuses the update: %s%s", reason, s.validationErrors(ctx, &cloudformation.DescribeEventsInput{ChangeSetName: c.id}))
 	}
 	c.isEmpty = out.Status == types.ChangeSetStatusFailed
 	return c.isEmpty || out.Status == types.ChangeSetStatusCreateComplete, nil
 }
 
-// validationErrors returns a line for each property that CloudFormation refuses. The change set's own
-// reason only refers to them. It is enough without them, so errors are ignored.
-func (s *Session) validationErrors(ctx context.Context, c *changeSet) (lines string) {
-	out, err := cloudformation.NewFromConfig(s.aws).DescribeEvents(ctx, &cloudformation.DescribeEventsInput{ChangeSetName: c.id})
+// validationErrors returns a line for each property that CloudFormation refuses. The reason of a change
+// set or a new stack only refers to them. It is enough without them, so errors are ignored.
+func (s *Session) validationErrors(ctx context.Context, of *cloudformation.DescribeEventsInput) (lines string) {
+	out, err := cloudformation.NewFromConfig(s.aws).DescribeEvents(ctx, of)
 	for i := 0; err == nil && i < len(out.OperationEvents); i++ {
 		if e := &out.OperationEvents[i]; e.EventType == types.EventTypeValidationError {
 			lines += "\n" + aws.ToString(e.ValidationPath) + ": " + aws.ToString(e.ValidationStatusReason)

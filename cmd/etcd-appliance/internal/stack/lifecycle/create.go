@@ -224,5 +224,6 @@ func (s *Session) failedCreation(ctx context.Context, p *progress) error {
 	if err := s.distrust(ctx, k, k.retained().key); err != nil {
 		s.say("warning: the CA key may trust the deleted instance role until the next create or delete: %v", err)
 	}
-	return p.failure("fix the cause, and run the command again, which removes the failed stack")
+	err := p.failure("fix the cause, and run the command again, which removes the failed stack")
+	return fmt.Errorf("%w%s", err, s.validationErrors(ctx, &cloudformation.DescribeEventsInput{StackName: k.StackId}))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
@@ -41,9 +42,14 @@ func (o KeyOwner) SetKey(ctx context.Context, arn string) error {
 	return o.Session.Update(ctx, &Request{Name: o.Name, Set: []string{paramAuthorityKeyArn + "=" + arn}, isConfirmed: true})
 }
 
-// findOtherKeys returns the ARNs of the CA keys that were created for a cluster, besides its current one.
-// Only their descriptions identify them. It skips the keys that the caller may not describe.
+// findOtherKeys returns the ARNs of the CA keys that were created for a cluster, besides its current one,
+// and of those that its last rotation has used. It skips the keys that the caller may not describe.
 func (s *Session) findOtherKeys(ctx context.Context, r retained) (arns []string, err error) {
+	g, err := s.group(ctx, r.cluster)
+	if err != nil {
+		return nil, err
+	}
+	rotated := strings.Fields(g.tag(cluster.RotationTag))
 	descriptions := []string{cluster.KeyDescription(r.cluster), cluster.RotatedKeyDescription(r.cluster)}
 	in := &kms.ListKeysInput{}
 	err = pages(&in.Marker, func() (*string, error) {
@@ -58,7 +64,7 @@ func (s *Session) findOtherKeys(ctx context.Context, r retained) (arns []string,
 		clusterview.Parallel(len(keys), func(i int) { keys[i], errs[i] = s.key(ctx, aws.ToString(out.Keys[i].KeyArn)) })
 		for _, key := range keys {
 			isKept := key != nil && key.KeyState != kmstypes.KeyStatePendingDeletion
-			if isKept && aws.ToString(key.Arn) != r.key && slices.Contains(descriptions, aws.ToString(key.Description)) {
+			if isKept && aws.ToString(key.Arn) != r.key && (slices.Contains(descriptions, aws.ToString(key.Description)) || slices.Contains(rotated, aws.ToString(key.KeyId))) {
 				arns = append(arns, aws.ToString(key.Arn))
 			}
 		}

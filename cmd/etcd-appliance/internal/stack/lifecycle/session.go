@@ -46,7 +46,7 @@ func (s *Session) open(ctx context.Context) (err error) {
 	}
 	me, err := sts.NewFromConfig(s.aws).GetCallerIdentity(ctx, nil)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("check the AWS credentials: %w", err), "check the network and --profile, or log in with aws sso login or aws configure")
+		return cli.WithHint(fmt.Errorf("check the AWS credentials: %w", err), "check the network and --profile, or log in with aws login, aws sso login or aws configure")
 	}
 	if s.pause == 0 {
 		s.pause = 3 * time.Second
@@ -111,7 +111,7 @@ func (s *Session) await(ctx context.Context, poll func(context.Context) (done bo
 			responded = time.Now()
 		case errors.Is(err, awsclient.ErrCredentials) && !errors.Is(err, awsclient.ErrMFA) && time.Since(responded) < renewal:
 			if !told.Equal(responded) {
-				s.say("The AWS credentials have expired. Renew them in another terminal, as with aws sso login, and this command continues.")
+				s.say("The AWS credentials have expired. Renew them in another terminal, as with aws login or aws sso login, and this command continues.")
 				told = responded
 			}
 		case time.Since(responded) > outage || isDenied(err) || errors.Is(err, awsclient.ErrCredentials):

@@ -440,6 +440,8 @@ func (u *update) objectionTo(v *status.Survey, since time.Time) error {
 	switch {
 	case v.Here.At.Before(since):
 		return errors.New("no daemon has sent its status since then")
+	case !v.IsWhole() && v.IsWorking():
+		return errors.New(v.Change.Progress)
 	case !v.IsWhole():
 		return fmt.Errorf("the cluster is not healthy: %s", list(v.Problems))
 	case v.Here.Group.Desired < u.parameters.size():

@@ -10,7 +10,9 @@ import (
 
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
@@ -214,6 +216,9 @@ func (u *update) checkHealth(ctx context.Context) error {
 	if !u.replacesInstances() || u.group.isEmpty() {
 		return nil
 	}
+	if err := cluster.CheckReplaces((*astypes.AutoScalingGroup)(u.group), "InstanceRefresh"); err != nil {
+		return refuse(cli.HintOf(err), "%w", err)
+	}
 	if u.seen == nil {
 		u.skip("the cluster's health, because %v", u.unseen)
 		return nil
@@ -291,12 +296,13 @@ func (u *update) objectToLoss(err error) error {
 	return u.object("see etcd-appliance status", "this replaces the instances, but %v", err)
 }
 
-// makesRoom reports whether the update gives more space to a cluster that has a quorum and needs it.
+// makesRoom reports whether the update gives more space or memory to a cluster that has a quorum and needs it.
 func (u *update) makesRoom() bool {
 	oldVolume, oldQuota := u.stack.parameters.space()
 	volume, quota := u.parameters.space()
 	here, data := &u.seen.Here, u.largestDatabase()
 	lacksQuota := here.Member.Alarm == "NOSPACE" || !data.FitsQuota(oldQuota)
 	lacksDisk := here.Disk != nil && here.Disk.Free < here.Disk.Size/3
-	return here.Members.Known.Is == states.Yes && (lacksQuota && quota > oldQuota || lacksDisk && volume > oldVolume)
+	lacksMemory := slices.ContainsFunc(u.seen.Statuses(), func(s *status.Status) bool { return s.Member.OutOfMemory != nil })
+	return here.Members.Known.Is == states.Yes && (lacksQuota && quota > oldQuota || lacksDisk && volume > oldVolume || lacksMemory && u.changed(paramInstanceType))
 }

@@ -10,15 +10,18 @@ type Alarm struct {
 	NeedsArchive       bool
 }
 
-// CertificateAlarm is the name of the alarm whose reason the leader's daemon completes.
-const CertificateAlarm = "certificate-expires"
+// The names of the alarms whose reasons the daemons complete.
+const (
+	CertificateAlarm = "certificate-expires"
+	ReportAlarm      = "standing-report"
+)
 
 // Alarms returns the alarms of the templates.
 func Alarms() []Alarm {
 	return []Alarm{
 		{"NoQuorumAlarm", "no-quorum", "Clients cannot write, or no daemon can confirm that they can", "Maximum", "Serving", "Less", 1, 2, true, false},
 		{"ArchiveAlarm", "archive-stale", "The archive lacks the last minutes", "Minimum", "ArchiveAge", "Greater", 120, 5, true, true},
-		{"ReportAlarm", "standing-report", "A problem has lasted for 10 minutes", "Maximum", "Problems", "Greater", 0, 10, false, false},
+		{"ReportAlarm", ReportAlarm, "A problem has lasted for 10 minutes", "Maximum", "Problems", "Greater", 0, 10, false, false},
 		{"RestoreAlarm", "restored", "The cluster was restored, and may lack its last writes", "Maximum", "Restored", "Greater", 0, 1, false, false},
 		{"CertificateAlarm", CertificateAlarm, "An application needs a new certificate, and etcd-appliance status names it", "Maximum", "Expiring", "Greater", 0, 1, false, false},
 	}

@@ -110,7 +110,7 @@ func (o *Output) IsStream() bool { return o.stream != nil }
 // Dir returns a directory for temporary files of the size of the output.
 func (o *Output) Dir() string {
 	if o.IsStream() {
-		return os.TempDir()
+		return datadir.LargeTempDir()
 	}
 	return filepath.Dir(o.name)
 }
