@@ -459,7 +459,7 @@ picture: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record
 
 .PHONY: screenshots
 screenshots: ## render docs/status.svg and docs/page.png (needs Chromium)
-	go test $(TAGS) -count=1 -v ./cmd/etcd-appliance/internal/status -run Screenshots -screenshots $(CURDIR)/docs
+	go test $(TAGS) -count=1 -v ./cmd/etcd-appliance/internal/instance/web -run Screenshots -screenshots $(CURDIR)/docs
 
 # ARGS='--rounds 1 --only upgrade' only prints that part of the table, and needs no root.
 .PHONY: bench bench-table bench-figures bench-clients

@@ -20,7 +20,7 @@ const (
 func (t *turn) endThrashing(v *verdict) {
 	p := &t.Process
 	patience := thrashTime
-	if !p.isServer(t.server.lastAnswering) {
+	if !p.isServer(t.server.lastAnswering) && t.Local().Answers != Yes {
 		patience = startThrashTime * time.Duration(p.Starved.Count+1)
 	}
 	if p.isUp() && !p.Thrashing.IsZero() && t.Now.Sub(p.Thrashing) >= patience {

@@ -62,13 +62,16 @@ func TestReport_SurvivesJSON(t *testing.T) {
 
 // The status names no source for these reports.
 func TestReports_OfTheClusterAreNotInTheFirstPerson(t *testing.T) {
-	files, err := filepath.Glob("testdata/*/*")
+	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	firstPerson, count := regexp.MustCompile(`report +([a-z_]+):.*\bthis (instance|member|daemon)\b`), 0
 	for _, file := range files {
-		text, _ := os.ReadFile(file) // it can be a directory
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
 		for _, m := range firstPerson.FindAllSubmatch(text, -1) {
 			if count++; Code(m[1]).IsOfCluster() {
 				t.Errorf("%s: %s", file, m[0])

@@ -43,3 +43,16 @@ var edges = []Edge{
 
 // Edges returns the transitions, in the order of the table.
 func Edges() []Edge { return slices.Clone(edges) }
+
+// Edges returns the edges that a decision has taken.
+func (d *Decision) Edges() (taken []Edge) {
+	at := d.From
+	for _, event := range d.Path {
+		i := slices.IndexFunc(edges, func(e Edge) bool { return e.From == at && e.On == event })
+		if i < 0 {
+			return taken // not an edge of the state machine
+		}
+		taken, at = append(taken, edges[i]), edges[i].To
+	}
+	return taken
+}

@@ -96,22 +96,22 @@ func (t *turn) hungPeer() string {
 }
 
 // silentFor returns for how long an instance has neither accepted nor refused a connection.
-func (t *turn) silentFor(instance string) time.Duration {
-	if !t.isSilent(instance) {
+func (o *Observation) silentFor(instance string) time.Duration {
+	if !o.isSilent(instance) {
 		return 0
 	}
-	return t.Polled.Sub(t.peer(instance).Silent)
+	return o.Polled.Sub(o.peer(instance).Silent)
 }
 
 // isSilent reports whether an instance has neither accepted nor refused a recent connection.
-func (t *turn) isSilent(instance string) bool {
-	return !t.peer(instance).Silent.IsZero() && t.Now.Sub(t.Polled) <= 2*slow
+func (o *Observation) isSilent(instance string) bool {
+	return !o.peer(instance).Silent.IsZero() && o.Now.Sub(o.Polled) <= 2*slow
 }
 
 // peer returns the response of an instance; zero if it was not queried.
-func (t *turn) peer(instance string) Peer {
-	if i := slices.IndexFunc(t.Peers, func(p Peer) bool { return p.InstanceID == instance }); i >= 0 {
-		return t.Peers[i]
+func (o *Observation) peer(instance string) Peer {
+	if i := slices.IndexFunc(o.Peers, func(p Peer) bool { return p.InstanceID == instance }); i >= 0 {
+		return o.Peers[i]
 	}
 	return Peer{}
 }

@@ -67,3 +67,11 @@ func (o *Observation) Restorer() string {
 	}
 	return r.Members[0].ID
 }
+
+// ActiveRestorer is [Observation.Restorer], unless that host has fallen silent. A wait for it may never end.
+func (o *Observation) ActiveRestorer() string {
+	if on := o.Restorer(); o.silentFor(on) < reportAfter {
+		return on
+	}
+	return ""
+}

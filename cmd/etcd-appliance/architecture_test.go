@@ -72,6 +72,7 @@ var mayNot = []struct {
 	{"cmd/internal/...", module + "sim/...", "the program on the instances contains neither the simulator nor the local cloud", []string{"cmd/internal/config/configtest"}},
 	{"cmd/etcd-appliance/internal/instance", module + "cmd/etcd-appliance/internal/command/...", "the daemon is no operator's command", nil},
 	{"cmd/etcd-appliance/internal/instance", module + "cmd/etcd-appliance/internal/ui/...", "the daemon has no terminal", nil},
+	{"cmd/etcd-appliance/internal/status/...", "github.com/prometheus/...", "status judges a cluster for every command; the daemon's server is in instance/web", nil},
 	{"sim/awsfake", module + "...", "it fakes AWS and must not depend on the daemon, or it would match the daemon's assumptions instead of AWS", nil},
 	{"sim/etcdfake", module + "agent", "it fakes etcd for effects, and must not depend on the decisions", nil},
 	// sim reads plans and summaries, but no files during a run.

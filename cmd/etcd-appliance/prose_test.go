@@ -108,7 +108,7 @@ func (s *sources) matches() (places []string) {
 }
 
 // foreignPhrases are searched in the messages of etcd and AWS, and are also in some of ours.
-var foreignPhrases = []string{"failed to start", "failed to verify flags", "permission denied"}
+var foreignPhrases = []string{"failed to start", "failed to verify flags", "fatal error", "permission denied"}
 
 func TestDecisions_MatchNoOwnProse(t *testing.T) {
 	s := &sources{searched: map[*ast.BasicLit]bool{}}

@@ -28,13 +28,13 @@ func TestStatusAddress_UsesLoopbackForAllAddresses(t *testing.T) {
 func TestStatus_ThroughAnInstanceNamesItInTheCommand(t *testing.T) {
 	daemon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `{"api": 1, "instance": "i-d", "clients": {"unserved": "2026-01-01T12:00:00Z"}, "reports": ["bootstrap_blocked: no member responds"],
-			"remedies": [{"report": "bootstrap_blocked", "action": "later", "instance": "i-d", "text": "Run \u0060etcd-appliance restore --cluster\u0060 on i-d."}]}`)
+			"remedies": [{"report": "bootstrap_blocked", "action": "restore", "instance": "i-d", "text": "worded by another release"}]}`)
 	}))
 	defer daemon.Close()
 	t.Setenv(plan.Variable, "")
 	var out, complaints bytes.Buffer
 	run(t.Context(), []string{"status", "--status-address", daemon.Listener.Addr().String()}, &out, &complaints)
-	if want := "Run `etcd-appliance restore --cluster --instance i-d`."; !strings.Contains(out.String(), want) {
+	if want := "run `etcd-appliance restore --cluster --instance i-d`."; !strings.Contains(out.String(), want) {
 		t.Errorf("want %s in\n%s%s", want, &out, &complaints)
 	}
 }

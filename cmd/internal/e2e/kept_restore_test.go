@@ -388,7 +388,7 @@ func TestKeptRestore_EndsReportOnceNothingIsMissing(t *testing.T) {
 	copyOf("a")
 	o.kept(cli.ExitOK, "diff", "has changes of 3 keys", "To write back 2 keys: etcd-appliance kept restore "+loss.Name())
 	o.kept(cli.ExitOK, "restore --yes --match k/a", "Wrote back 1 key ", "To write back 1 key")
-	o.kept(cli.ExitOK, "restore --yes", "Wrote back 1 key ", "There may be more: the data of only 1 of 3 voters", "kept delete "+loss.Name())
+	o.kept(cli.ExitOK, "restore --yes", "Wrote back 1 key ", "There may be more: only 1 of 3 voters", "kept delete "+loss.Name())
 	copyOf("b")
 	o.kept(cli.ExitOK, "restore --dry-run", "a real run clears")
 	expectReport(true)

@@ -195,7 +195,7 @@ func (m *Machine) start() error {
 		return err
 	}
 	args = append(args, "--", "systemd-nspawn", "--quiet", "--keep-unit", "--register=no", "--machine="+m.ID, "--directory="+m.path("root"),
-		"--network-namespace-path=/run/netns/"+m.ID, "--capability=CAP_NET_ADMIN", "--bind=/dev/loop"+m.volume,
+		"--network-namespace-path=/run/netns/"+m.ID, "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK", "--bind=/dev/loop"+m.volume,
 		"--system-call-filter=pidfd_getfd", // nspawn refuses it by default; on EC2 only the filter of the unit applies
 		"--kill-signal=SIGRTMIN+4",         // systemd handles this signal like the power button
 		"--console=pipe", "--link-journal=no", "--resolv-conf=off", "--timezone=off")

@@ -462,7 +462,7 @@ func (l *laptop) awaitAbandon(t *testing.T, check func()) []string {
 	for deadline := time.Now().Add(3 * patience); ; time.Sleep(5 * time.Second) {
 		check()
 		one := l.readStatus(t.Context())
-		if one.action == "abandon" {
+		if one.action == "abandon" || one.action == "abandon_all" {
 			t.Logf("$ etcd-appliance status %s\n%s", l.name, one.text)
 			return printedCommand(t, one.text)
 		}

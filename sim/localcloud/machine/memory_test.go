@@ -3,9 +3,10 @@ package machine_test
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"regexp"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/writelog"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/machine"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // load is what a careless application does, until its context ends.
@@ -25,6 +28,9 @@ func TestMemory(t *testing.T) {
 		return
 	}
 	s := openRecordedShop(t, "memory")
+	for _, m := range s.machines() {
+		locksItsCode(t, m)
+	}
 	client := s.client(t)
 	for i := range 600 {
 		put(t, client, fmt.Sprint("/app/large/", i), largeValue())
@@ -33,16 +39,26 @@ func TestMemory(t *testing.T) {
 		name  string
 		load  load
 		lasts time.Duration
-		fits  bool
+		fits  states.Fact
 	}{
-		{"one reader of 60 MB", readsLargeRange(1), 20 * time.Second, true},
-		{"12 readers of 60 MB", readsLargeRange(12), time.Minute, false},
-		{"3000 watchers", watchesLargeValues, time.Minute, false},
-		{"large values at 4 MB a second", overwritesLargeValues, 200 * time.Second, false},
+		{"one reader of 60 MB", readsLargeRange(1), 20 * time.Second, states.Yes},
+		{"12 readers of 60 MB", readsLargeRange(12), time.Minute, states.No},
+		{"3000 watchers", watchesLargeValues, time.Minute, states.Unknown},                          // the limit of the collector can suffice,
+		{"large values at 4 MB a second", overwritesLargeValues, 200 * time.Second, states.Unknown}, // last, because its 800 MB of history slow every restart
 	} {
 		t.Run(c.name, s.sampled(t, func(t *testing.T) { s.bears(t, c.load, c.lasts, c.fits) }, expected{lasting: "memory_exhausted"}))
 	}
 	s.run(t, "", 0, `etcd exited \(out of memory.*memory_exhausted`, "events", s.name)
+}
+
+// locksItsCode checks that a daemon has locked memory. On a host without CAP_SYS_RESOURCE, systemd cannot
+// raise the unit's limit as it does on EC2, so the daemon gets the capability that replaces it.
+func locksItsCode(t *testing.T, m *machine.Machine) {
+	sh(t, m, `(ulimit -l 131072) 2>/dev/null && exit
+mkdir -p /run/systemd/system/etcd-appliance.service.d && cd /run/systemd/system/etcd-appliance.service.d &&
+printf '[Service]\nCapabilityBoundingSet=CAP_IPC_LOCK\nAmbientCapabilities=CAP_IPC_LOCK\n' >lock.conf &&
+systemctl daemon-reload && systemctl kill --kill-whom=main --signal=KILL etcd-appliance`)
+	eventually(t, time.Minute, m, `grep -E '^VmLck:\s+[1-9]' /proc/$(`+mainPID+`)/status`)
 }
 
 func largeValue() string {
@@ -75,7 +91,7 @@ func overwritesLargeValues(ctx context.Context, client *clientv3.Client) {
 func watchesLargeValues(ctx context.Context, client *clientv3.Client) {
 	first, err := client.Put(ctx, "/app/watched", largeValue())
 	if err != nil {
-		return // the step then fails for lack of an effect
+		panic(err) // the cluster is healthy
 	}
 	defer writelog.Repeat(ctx, time.Second, func(ctx context.Context) { _, _ = client.Put(ctx, "/app/watched", largeValue()) })()
 	var all sync.WaitGroup
@@ -98,7 +114,7 @@ func (s *shop) servers(t *testing.T) (pids []string) {
 }
 
 // bears checks what the writer and an operator see during a load.
-func (s *shop) bears(t *testing.T, run load, lasts time.Duration, fits bool) {
+func (s *shop) bears(t *testing.T, run load, lasts time.Duration, fits states.Fact) {
 	user{s.laptop}.awaits(t, allHealthy)
 	before, client := s.servers(t), s.client(t)
 	ctx, cancel := context.WithTimeout(t.Context(), lasts)
@@ -106,6 +122,7 @@ func (s *shop) bears(t *testing.T, run load, lasts time.Duration, fits bool) {
 	s.log.Lap()
 	var running sync.WaitGroup
 	running.Go(func() { run(ctx, client) })
+	running.Go(func() { s.restartsSoon(ctx, t) })
 	named := s.followSlow(ctx)
 	running.Wait()
 	ended := time.Now()
@@ -119,10 +136,11 @@ func (s *shop) bears(t *testing.T, run load, lasts time.Duration, fits bool) {
 	if len(lost) > 0 || written.Lap > 20*time.Second {
 		t.Errorf("want no loss, and a wait of at most 20 s; lost %v", lost)
 	}
-	if isRestarted := strings.Join(before, " ") != strings.Join(after, " "); isRestarted == fits {
-		t.Errorf("a server was restarted: %t, but the load fits: %t", isRestarted, fits)
+	isRestarted := !slices.Equal(before, after)
+	if fits == states.Is(isRestarted) {
+		t.Errorf("a server was restarted: %t, but the load fits: %v", isRestarted, fits)
 	}
-	if !fits && named == "" {
+	if isRestarted && named == "" {
 		t.Error("slow has never named memory and a client")
 	}
 }
@@ -138,4 +156,21 @@ func (s *shop) followSlow(ctx context.Context) (cause string) {
 		time.Sleep(time.Second)
 	}
 	return cause
+}
+
+// restartsSoon checks that no member stays down for more than the 20 s until its restart, and its start.
+func (s *shop) restartsSoon(ctx context.Context, t *testing.T) {
+	served, longest := map[string]time.Time{}, time.Duration(0)
+	_, _ = s.Wait(ctx, func(v *clusterview.View) error {
+		for _, i := range v.InService() {
+			if i.Etcd.Serves || served[i.ID].IsZero() {
+				served[i.ID] = v.Ended
+			}
+			longest = max(longest, v.Begun.Sub(served[i.ID]))
+		}
+		return errors.New("the load continues")
+	})
+	if t.Logf("a member has not served for up to %s", longest.Round(time.Second)); longest > 30*time.Second {
+		t.Error("want at most 30 s")
+	}
 }

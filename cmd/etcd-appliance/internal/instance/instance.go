@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/web"
+
 	"github.com/rs/zerolog"
 
 	"github.com/etcd-appliance/etcd-appliance/agent"
@@ -28,6 +30,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
+	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -38,10 +41,14 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	c.UseStoredKeys()
 	board := status.NewBoard(version, rules(&c))
 	board.Zone, board.Regions, board.Behaviour = c.HostedZone, c.ActiveRegions, behaviourOf(&c)
+	server := web.NewServer(board)
 	log, flush := openLog(&c, board, out)
 	defer flush()
 	for _, warning := range c.Warnings() {
 		log.Warn().Msg(warning)
+	}
+	if err := hostmemory.LockProgram(); err != nil && !c.DryRun {
+		log.Warn().Err(err).Msg("the daemon can stall if etcd fills the memory: raise its limit of locked memory to 128 MiB, as with LimitMEMLOCK=128M")
 	}
 	signals := make(chan os.Signal, 4)
 	asked := ctx // ends with the first stop signal, which may already have arrived
@@ -70,7 +77,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	board.Rules.Quota = rules(&c).Quota // it depends on the volume, which may not have been mounted before
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	keeper := newKeeper(&c, &awsclient.Clients{Called: board.Called})
+	keeper := newKeeper(&c, &awsclient.Clients{Called: server.Called})
 	renewal, err := useCertificates(watching, &c, dir, keeper, log)
 	if err != nil {
 		return err
@@ -81,7 +88,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		return err
 	}
 	defer func() { _ = process.Close() }() // etcd keeps running
-	options := outside(c, board, log)
+	options := outside(c, server, log)
 	client := newClient(connect.TLSHere(&c))
 	defer client.Close()
 	etcd, v3 := etcdPort(client, options.Servers), client.Etcd
@@ -95,7 +102,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		Strs("servers", texts(options.Servers)).Bool("dry_run", c.DryRun).Msg("etcd-appliance started")
 	whole, err := daemon.New(daemon.Options{
 		Rules: rules(&c), Effects: options, Archive: archiverPorts(&c, dir, log.With().Str("component", "archive").Logger(), besideTurns(ctx, inbox)),
-		Journal: agent.NewJournal(log, c.DryRun, board.Decided), Executor: func(e *effects.Effects) agent.Executor {
+		Journal: agent.NewJournal(log, c.DryRun, server.Decided), Executor: func(e *effects.Effects) agent.Executor {
 			if c.DryRun {
 				return nil // it executes no commands
 			}
@@ -107,18 +114,18 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		return err
 	}
 	world := whole.Effects
-	whole.Turned = board.Turned
-	board.Busy, board.Copies = world.Busy, copiesIn(dir)
+	whole.Turned = server.Turned
+	board.Busy, server.Copies = world.Busy, copiesIn(dir)
 	_, board.Port, _ = net.SplitHostPort(c.StatusAddress)
 	board.Others = &status.Surveyor{Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, Etcd: etcd, Limit: time.Second, Sent: board.StoredStatuses}
 	r := &reloader{load: load, world: world, log: log, dir: c.EtcdDir}
 	go r.watch(watching, c, inbox)
 	renewal.whenReady(watching, func() { certificatesOf(&c.TLS).watch(watching, board, log) })
 	if c.StatusAddress != "" && !c.DryRun { // the address belongs to the daemon that runs next to a dry run
-		go board.Serve(watching, c.StatusAddress, log.With().Str("component", "status").Logger())
+		go server.Serve(watching, c.StatusAddress, log.With().Str("component", "status").Logger())
 	}
 	if c.HealthAddress != "" && !c.DryRun {
-		go board.ServeHealth(watching, c.HealthAddress, log.With().Str("component", "status").Logger())
+		go server.ServeHealth(watching, c.HealthAddress, log.With().Str("component", "status").Logger())
 	}
 	if !c.DryRun {
 		go guardAccess(watching, &c, v3, process, board, log.With().Str("component", "access").Logger())
@@ -132,7 +139,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	}
 	if c.TLS.CertificatePort != 0 && c.HasAuthority() && !c.DryRun {
 		renewal.whenReady(watching, func() {
-			clients := &awsclient.Clients{Called: board.Called}
+			clients := &awsclient.Clients{Called: server.Called}
 			issueCertificates(watching, &c, clients, log.With().Str("component", "certificates").Logger())
 		})
 	}

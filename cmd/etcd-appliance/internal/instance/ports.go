@@ -9,10 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/web"
+
 	"github.com/rs/zerolog"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -32,11 +33,11 @@ import (
 
 // outside creates the clients of all external systems. It makes no requests, because a member with
 // data must restart even if AWS does not respond.
-func outside(c config.Config, board *status.Board, log zerolog.Logger) effects.Options {
+func outside(c config.Config, server *web.Server, log zerolog.Logger) effects.Options {
 	servers, _ := c.Servers() // the reloader finds servers that are installed later
 	peerTLS := c.TLS.LatePeer()
 	peers := peerport.New(peerport.Config{Port: c.PeerPort, TLS: peerTLS})
-	clients := &awsclient.Clients{Called: board.Called}
+	clients := &awsclient.Clients{Called: server.Called}
 	o := effects.Options{
 		IMDS: awsclient.NewIMDS(), EC2: clients, AutoScaling: clients, Peers: peers, Daemons: newDaemons(c.StatusAddress),
 		Now: time.Now, WithTimeout: context.WithTimeout, Parallel: clusterview.Parallel, Log: log,
@@ -50,7 +51,7 @@ func outside(c config.Config, board *status.Board, log zerolog.Logger) effects.O
 			}
 			return err
 		},
-		Regions: connect.Regions(&c, board.Called), SecurityGroup: c.PeerSecurityGroup, IsDryRun: c.DryRun, MeasuresSpeed: true,
+		Regions: connect.Regions(&c, server.Called), SecurityGroup: c.PeerSecurityGroup, IsDryRun: c.DryRun, MeasuresSpeed: true,
 	}
 	if c.HasAuthority() {
 		o.Key = c.TLS.AuthorityKey

@@ -135,10 +135,3 @@ func (v *Survey) verified(now time.Time) string {
 		return "verified " + ago(now, last.Time) + " ago"
 	}
 }
-
-func (to setter) verification(s *Snapshot) {
-	if v := s.verification(); v != nil && v.Damage == "" {
-		to.value(oldestArchived, max(seconds(v.Oldest), seconds(s.Facts.Archive.Resumed)))
-		to.value(verified, seconds(v.Time))
-	}
-}

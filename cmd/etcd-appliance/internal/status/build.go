@@ -18,7 +18,7 @@ func (b *Board) Status(s *Snapshot) Status {
 		Cluster: f.Name, Instance: f.Self.ID, Address: f.Self.Address, Zone: self.AvailabilityZone,
 		State: s.Decision.To, Since: s.Entered.UTC(), Why: s.Decision.Why, Busy: []string{},
 		Member: s.own(), Disk: s.disk(), Database: s.database(), Archived: f.Archive.Configured, Archive: s.archive(), Verification: s.verification(), Etcd: s.etcd(), Members: s.members(), Upgrade: s.upgrade(), Group: s.group(), DNS: b.dns(s),
-		Clients: s.clients(), Certificates: b.certified(), Decisions: some(s.Decisions), Events: s.Events, Migration: b.migration(s),
+		Clients: s.clients(), Certificates: b.Certificates(), Decisions: some(s.Decisions), Events: s.Events, Migration: b.migration(s),
 		ClientCertificates: b.firstIssued(s.Ended, f.Disk.Trust), CAKeys: strings.Fields(string(f.Disk.Trust)),
 		Authentication: b.enforced.Load(),
 	}

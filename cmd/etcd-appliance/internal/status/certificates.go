@@ -32,16 +32,17 @@ type Certificate struct {
 // Certified publishes the current certificates. Any goroutine may call it. The list must not change afterwards.
 func (b *Board) Certified(list []Certificate) { b.certificates.Store(&list) }
 
-func (b *Board) certified() []Certificate {
+// Certificates returns the certificates that were last published.
+func (b *Board) Certificates() []Certificate {
 	if list := b.certificates.Load(); list != nil && *list != nil {
 		return *list
 	}
 	return []Certificate{}
 }
 
-// firstOfEach returns for each file the certificate that expires first. While an authority is being replaced, its file has two certificates with
+// FirstOfEach returns for each file the certificate that expires first. While an authority is being replaced, its file has two certificates with
 // the same name, so a metric per certificate would not be unique.
-func firstOfEach(list []Certificate) (first []Certificate) {
+func FirstOfEach(list []Certificate) (first []Certificate) {
 	for _, c := range list {
 		i := slices.IndexFunc(first, func(f Certificate) bool { return f.Setting == c.Setting && f.File == c.File })
 		switch {

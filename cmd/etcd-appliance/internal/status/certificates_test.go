@@ -2,30 +2,11 @@ package status
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
-
-// A file can contain several certificates.
-func TestCertificateGauges_ShowTheFirstExpiryOfEachFile(t *testing.T) {
-	gauges := func(b *Board) []string {
-		return slices.DeleteFunc(values(t, b), func(line string) bool { return !strings.Contains(line, "appliance_certificate") })
-	}
-	got, want := gauges(board()), []string{
-		`etcd_appliance_certificate_expiration_timestamp_seconds{file="/etc/etcd/ca.pem",setting="trusted-ca-file"} 1.7689968e+09`,
-		`etcd_appliance_certificate_expiration_timestamp_seconds{file="/etc/etcd/server.pem",setting="cert-file"} 1.7750448e+09`,
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	plain := boardOf(leading(), follows)
-	if got := gauges(plain); len(got) > 0 {
-		t.Errorf("without TLS: %q", got)
-	}
-}
 
 // A certificate that expires soon is shown, also one of another instance. It is a problem only after it has expired.
 func TestSurvey_ShowsExpiringCertificatesOfAllInstances(t *testing.T) {

@@ -125,7 +125,7 @@ func unlisted(s *Status, here bool) row {
 }
 
 // link links the members to the pages of their daemons. A browser that sees this daemon on loopback uses a tunnel, and cannot reach the others.
-func (v *view) link(seen *Survey, host, port string) {
+func (v *PageText) link(seen *Survey, host, port string) {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}

@@ -34,7 +34,7 @@ func TestSurvey_NotesWhatTheClusterLacks(t *testing.T) {
 				t.Errorf("problems %q, verdict %q, want a healthy cluster", v.Problems, v.Verdict.Title)
 			}
 			fields, _ := json.Marshal(v)
-			page, _ := json.Marshal(b.view(t.Context(), b.Latest(), "localhost"))
+			page, _ := json.Marshal(b.View(t.Context(), b.Latest(), "localhost"))
 			for output, text := range map[string]string{"text": v.Screen(noon), "JSON": string(fields), "page": string(page)} {
 				for note, want := range map[string]bool{"cluster has no TLS": c.lacksTLS, "cluster has no archive": c.lacksArchive} {
 					if got := strings.Contains(text, note); got != want {

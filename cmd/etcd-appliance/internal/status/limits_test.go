@@ -14,24 +14,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/peerport"
 )
 
-func TestInput_RequestHeadersHaveLimit(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() { _ = serveOn(t.Context(), l, http.NotFoundHandler()) }()
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	for size, want := range map[int]int{19 << 10: http.StatusNotFound, 20 << 10: http.StatusRequestHeaderFieldsTooLarge} {
-		r, err := client.Get("http://" + l.Addr().String() + "/" + strings.Repeat("a", size))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r.Body.Close(); r.StatusCode != want {
-			t.Errorf("%d bytes: %s", size, r.Status)
-		}
-	}
-}
-
 func TestInput_EndlessResponsesAreRefused(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for line := strings.Repeat(" ", 4095) + "\n"; r.Context().Err() == nil; {

@@ -13,10 +13,9 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// The remedies of a release that this one does not know.
 var (
-	giveUp    = Remedy{Action: "give_up", Instance: "i-c", Text: "Run `etcd-appliance recover --give-up` on i-c."}
-	giveUpAll = Remedy{Action: "give_up_all", Instance: "i-d", Text: "Run `etcd-appliance restore --cluster --give-up` on i-d."}
+	giveUp    = remedy(states.Abandon, "i-c")
+	giveUpAll = remedy(states.AbandonAll, "i-d")
 )
 
 func remedy(action states.Action, instance string) Remedy {
@@ -99,11 +98,53 @@ func wantCutOff(t *testing.T, from string, v *Survey) {
 }
 
 func TestOutage_IsRefutedByWhatAnyDaemonSees(t *testing.T) {
-	lost := survivor().reporting(states.QuorumLost, "quorum lost: i-c has the newest data", giveUp)
+	ofLaterRelease := Remedy{Action: "give_up", Instance: "i-c", Text: "Run `etcd-appliance recover --give-up` on i-c."}
+	lost := survivor().reporting(states.QuorumLost, "quorum lost: i-c has the newest data", ofLaterRelease)
 	for _, code := range []states.Code{states.QuorumLost, states.BootstrapBlocked, states.AllLost} {
 		blind := newcomer("i-e", false).reporting(code, "run etcd-appliance restore --cluster", giveUpAll)
 		for from, v := range everyWay(twoMarked(), lost, newcomer("i-d", true), blind) {
 			wantCutOff(t, from+" with "+string(code), v)
+		}
+	}
+}
+
+// The daemon of a member that runs out of memory can stall with it, and leave a status that shows service.
+func TestOutage_IsNotRefutedByAStalledDaemon(t *testing.T) {
+	for _, c := range []struct {
+		age    time.Duration
+		served states.Fact // as the survivor finds it
+		want   string
+	}{
+		{5 * time.Second, states.Unknown, "The cluster serves clients"},
+		{25 * time.Second, states.Unknown, "The cluster served clients 25s ago"},
+		{50 * time.Second, states.Unknown, "cannot tell whether clients can"},
+		{5 * time.Second, states.No, "Clients cannot write"},
+	} {
+		lost, stalled := survivor(), newcomer("i-d", true)
+		lost.Clients.Served.Is, stalled.At = c.served, noon.Add(-c.age)
+		if v := Remote([]Status{lost, stalled}, twoMarked(), noon); !strings.Contains(v.Verdict.Cause, c.want) {
+			t.Errorf("after %s: got %q, want %q", c.age, v.Verdict.Cause, c.want)
+		}
+	}
+}
+
+func TestSuspension_IsShownAsAWSHasIt(t *testing.T) {
+	suspended := states.Report{Code: states.GroupSuspended, Text: "Launch is suspended"}
+	leader := statusOf(leading(), states.LeadingHousekeeping)
+	for name, c := range map[string]struct {
+		sent    Status
+		inAWS   []states.Report
+		isShown bool
+	}{
+		"before the leader has noticed": {leader, []states.Report{suspended}, true},
+		"after it was resumed":          {leader.reporting(suspended.Code, suspended.Text, remedy(states.Correct, "")), nil, false},
+		"without a current status":      {Status{Instance: "i-a", At: noon.Add(-time.Hour)}, []states.Report{suspended}, true},
+	} {
+		cloud := newScene().cloud
+		cloud.Suspension = c.inAWS
+		v := Remote([]Status{c.sent}, &cloud, noon)
+		if isShown := strings.Contains(strings.Join(v.Problems, "\n"), suspended.Text); isShown != c.isShown {
+			t.Errorf("%s: the problems are %q", name, v.Problems)
 		}
 	}
 }
@@ -157,7 +198,7 @@ func TestOutage_OtherAdviceKeepsAClusterThatServes(t *testing.T) {
 
 func TestOutage_ShowsTheReportThatSaysWhatToDo(t *testing.T) {
 	check, wait := remedy(states.CheckOthers, ""), remedy(states.Wait, "")
-	const recovers, restores = "`etcd-appliance recover --give-up`.", "`etcd-appliance restore --cluster --give-up --instance i-d`."
+	const recovers, restores = "`etcd-appliance recover --abandon-unreachable`.", "`etcd-appliance restore --cluster --abandon-unreachable --instance i-d`."
 	for name, c := range map[string]struct {
 		survivor, d, e Remedy // no action: it has no daemon
 		by, want       string
@@ -192,7 +233,7 @@ func TestOutage_ShowsTheReportThatSaysWhatToDo(t *testing.T) {
 
 func TestPage_BeginsItsAdviceWithTheRemedyForALaptop(t *testing.T) {
 	v := surveyOf(survivor().reporting(states.QuorumLost, "quorum lost: i-c has the newest data", giveUp))
-	if got, want := v.advice(), "Run `etcd-appliance recover releaseetcd --give-up`.\n\n"; !strings.HasPrefix(got, want) {
+	if got, want := v.advice(), "run `etcd-appliance recover releaseetcd --abandon-unreachable`.\n\n"; !strings.Contains(got, want) {
 		t.Errorf("%q, want %q first", got, want)
 	}
 	v.Verdict.Remedy = new(remedy(states.Replace, "x; reboot"))

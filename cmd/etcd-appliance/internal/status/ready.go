@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -39,6 +40,14 @@ func (s *Snapshot) Ready(now time.Time) (ready bool, why string) {
 	return true, ""
 }
 
+// Unhealthy returns how long the member has not been ready. If it never was, this is the time since the daemon started.
+func (s *Snapshot) Unhealthy(isReady bool, now time.Time) time.Duration {
+	if isReady {
+		return 0
+	}
+	return now.Sub(cmp.Or(s.Healthy, s.Started))
+}
+
 // Alive reports whether the control loop has completed a turn recently. The pause between two turns is at most a second.
 func (s *Snapshot) Alive(now time.Time) (alive bool, why string) {
 	const patience = 15 * time.Second
@@ -56,4 +65,15 @@ func after(detail string) string {
 		return ""
 	}
 	return ": " + detail
+}
+
+// TakesClients reports whether a load balancer should send clients to the member of this instance.
+// Unlike [Snapshot.Ready] it is true under load, and under an alarm, which all members have.
+func (s *Snapshot) TakesClients(now time.Time) bool {
+	if alive, _ := s.Alive(now); !alive {
+		return false
+	}
+	f := &s.Facts
+	serves := f.Local().Serves() || f.Local().Protected || f.Service.Here && f.Disk.Joined
+	return serves && f.Service.Stuck.IsZero() && !f.Disk.Unapproved
 }

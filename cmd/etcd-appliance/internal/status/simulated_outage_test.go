@@ -137,6 +137,21 @@ func TestSimulated_DeadHostsKeepTheAlarmFiringAndTheVerdictRed(t *testing.T) {
 	}
 }
 
+func TestSimulated_DeadRestorerEndsInARemedy(t *testing.T) {
+	f := &failure{members: 1, areDead: true, script: []string{"tick 1m", "restore-at a 30s", "wait two clusters", "cut-power a", "tick 12m"}}
+	var last Verdict
+	f.run(t, func(w *world.World, since time.Duration) {
+		if v := f.fromLaptop(w); since > 2*time.Minute && since < 11*time.Minute {
+			if last = v.Verdict; last.Title == "Restoring" {
+				t.Errorf("after %s:\n%s", since, v.Screen(w.Time()))
+			}
+		}
+	})
+	if last.Remedy == nil || !last.Remedy.Action.ReplacesCluster() {
+		t.Errorf("the verdict is %+v, want a command that gives up the host", last)
+	}
+}
+
 // replacesCluster matches what an operator must not read while the cluster serves.
 var replacesCluster = regexp.MustCompile(`etcd-appliance (recover|restore)|newest data|(?i:quorum.lost)`)
 

@@ -6,7 +6,6 @@ package status
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -74,8 +73,6 @@ type Board struct {
 	Port   string
 	// Busy lists the commands that are running. The control loop calls it. It can be nil.
 	Busy func() []states.Command
-	// Copies reads the data directories of this instance. It can be nil.
-	Copies func() []states.DataCopy
 	// Recorder derives the events. StoredEvents returns the latest ones of the whole cluster, and can be nil.
 	Recorder     events.Recorder
 	StoredEvents func() []events.Event
@@ -88,14 +85,12 @@ type Board struct {
 	enforced     atomic.Pointer[bool]
 	unreachable  atomic.Pointer[[]string]
 	decisions    []LoggedDecision // only for the loop; replaced and never changed, because snapshots share it
-	counters     *counters
 	survey       surveyCache
-	copies       copiesCache
 }
 
 // NewBoard returns a board without a snapshot.
 func NewBoard(version string, rules states.Config) *Board {
-	return &Board{Version: version, Rules: rules, Now: time.Now, Recorder: events.Recorder{Version: version}, counters: newCounters()}
+	return &Board{Version: version, Rules: rules, Now: time.Now, Recorder: events.Recorder{Version: version}}
 }
 
 // Latest returns the snapshot of the last turn. It is nil before the first.
@@ -103,8 +98,7 @@ func (b *Board) Latest() *Snapshot { return b.latest.Load() }
 
 // Decided records a decision that differs from the one before. The loop calls it before Turned.
 func (b *Board) Decided(at time.Time, d *states.Decision) {
-	b.counters.decisions.Inc()
-	logged := LoggedDecision{At: at, From: d.From, To: d.To, Because: d.Because, Why: d.Why, Reports: d.Reports, Edges: edgesOf(d)}
+	logged := LoggedDecision{At: at, From: d.From, To: d.To, Because: d.Because, Why: d.Why, Reports: d.Reports, Edges: d.Edges()}
 	for _, e := range d.Path {
 		logged.Events = append(logged.Events, string(e))
 	}
@@ -138,22 +132,5 @@ func (b *Board) Turned(facts *states.Observation, d *states.Decision) {
 	if facts.Local().Alarm != "" {
 		s.alarmed = now
 	}
-	b.counters.turned(now.Sub(facts.Now), edgesOf(d))
 	b.latest.Store(s)
 }
-
-// edgesOf returns the edges that a decision has taken.
-func edgesOf(d *states.Decision) (taken []states.Edge) {
-	at := d.From
-	for _, event := range d.Path {
-		i := slices.IndexFunc(table, func(e states.Edge) bool { return e.From == at && e.On == event })
-		if i < 0 {
-			return taken // not an edge of the state machine
-		}
-		taken = append(taken, table[i])
-		at = table[i].To
-	}
-	return taken
-}
-
-var table = states.Edges()

@@ -81,21 +81,21 @@ func TestBoard_KeepsTimesOfStateAndHealthBetweenTurns(t *testing.T) {
 	}
 	well := func(*states.Observation) {}
 	ill := func(o *states.Observation) { o.Process.Running = states.No }
-	if s := step(follows, ill); !s.Healthy.IsZero() || s.unhealthy(false, at.Add(time.Second)) != time.Second {
+	if s := step(follows, ill); !s.Healthy.IsZero() || s.Unhealthy(false, at.Add(time.Second)) != time.Second {
 		t.Error("a member that was never healthy has a time of health")
 	}
 	first := step(wonLeadership, well)
-	if first.Entered != at || first.Healthy != at || first.unhealthy(true, at) != 0 {
+	if first.Entered != at || first.Healthy != at || first.Unhealthy(true, at) != 0 {
 		t.Errorf("%+v", first)
 	}
 	s := step(follows, ill)
-	if s.Entered != first.Entered || s.Healthy != first.Healthy || s.unhealthy(false, at) != time.Minute || s.Started != noon.Add(time.Minute) {
+	if s.Entered != first.Entered || s.Healthy != first.Healthy || s.Unhealthy(false, at) != time.Minute || s.Started != noon.Add(time.Minute) {
 		t.Errorf("entered %s, healthy %s, started %s", s.Entered, s.Healthy, s.Started)
 	}
 }
 
 func TestEdgesOf_ReturnsEachEdgeOfADecision(t *testing.T) {
-	got := edgesOf(wonLeadership)
+	got := wonLeadership.Edges()
 	want := []states.Edge{{From: states.Discovering, On: states.FoundData, To: states.Running}, {From: states.Running, On: states.WonLeadership, To: states.LeadingHousekeeping}}
 	if len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
 		t.Errorf("%v, want %v", got, want)

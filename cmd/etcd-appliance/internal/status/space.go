@@ -139,30 +139,3 @@ func Size(n uint64) string {
 	}
 	return fmt.Sprintf("%.0f %s", size, units[0])
 }
-
-func (to setter) space(s *Snapshot) {
-	if d := s.disk(); d != nil {
-		to.value(diskFree, float64(d.Free))
-		to.value(diskSize, float64(d.Size))
-	}
-	if d := s.database(); d != nil {
-		to.value(databaseSize, float64(d.Size))
-		if d.InUse != 0 {
-			to.value(databaseInUse, float64(d.InUse))
-		}
-		if d.Quota != 0 {
-			to.value(databaseQuota, float64(d.Quota))
-		}
-		if d.Compacted != nil {
-			to.value(compacted, seconds(*d.Compacted))
-		}
-		if d.Defragmented != nil {
-			to.value(defragmented, seconds(*d.Defragmented))
-		}
-	}
-	if l := &s.Facts.Cluster.Local; l.Answers == states.Yes {
-		for _, a := range alarms {
-			to.truth(alarm, l.Alarm == a.kind, a.kind)
-		}
-	}
-}

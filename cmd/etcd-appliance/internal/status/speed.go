@@ -65,20 +65,3 @@ func short(seconds float64) string {
 	}
 	return d.Round(time.Millisecond).String()
 }
-
-func (to setter) speed(s *Snapshot) {
-	own := speedOf(s.Facts.SpeedOf(s.Facts.Cluster.Local.MemberID))
-	if own == nil {
-		return
-	}
-	if own.Write != 0 {
-		to.value(writeTime, own.Write)
-	}
-	if own.Commit != 0 {
-		to.value(commitTime, own.Commit)
-	}
-	if own.RoundTrip != 0 {
-		to.value(roundTrip, own.RoundTrip)
-	}
-	to.value(slowShare, own.Slow)
-}

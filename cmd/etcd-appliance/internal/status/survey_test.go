@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -30,7 +31,9 @@ func agents(t *testing.T, boards map[string]*Board) (port string) {
 			t.Skipf("SKIPPED: no second daemon can listen: %v", err)
 		}
 		_, port, _ = net.SplitHostPort(l.Addr().String())
-		server := &httptest.Server{Listener: l, Config: &http.Server{Handler: b.Handler()}}
+		server := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, responseOf(b))
+		})}}
 		server.Start()
 		t.Cleanup(server.Close)
 	}
@@ -91,16 +94,6 @@ func (s servers) Keys(_ context.Context, urls []string, _ string) ([]effects.Etc
 		return nil, context.DeadlineExceeded
 	}
 	return nil, nil
-}
-
-// lostAfterLeading leaves i-b without a quorum after i-c was terminated. Before, i-b was the leader, and all members were healthy at its last check.
-func lostAfterLeading(o *states.Observation) {
-	o.Cluster.Known, o.Cluster.Lost, o.Cluster.Asked, o.Cluster.Local.Leader = states.No, noon, noon.Add(-time.Minute), 0
-	o.Service = states.Service{At: noon, Stuck: noon, Leaderless: true, Unserved: noon}
-	for i := range o.Cluster.Members {
-		o.Cluster.Members[i].Health, o.Cluster.Members[i].Applied = states.Yes, uint64(100+i)
-	}
-	o.Group.Instances[2].State, o.Group.Instances[2].InGroup = states.InstanceTerminated, false
 }
 
 // protect turns authentication on, and the daemon has no user.

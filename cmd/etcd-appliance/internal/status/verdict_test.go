@@ -65,7 +65,7 @@ func TestVerdict_NamesWhatMattersMost(t *testing.T) {
 		"a member is ill": {sick(1), nil, "warn Degraded. 2 of 3 members are healthy. Do not terminate a healthy member: if another one fails, clients cannot write."},
 		"the group grows": {func(o *states.Observation) { o.Group.Desired = 5 }, nil, "warn Degraded. 3 of 5 members are healthy."},
 		"the leader serves, and two members do not respond to it": {sick(2), nil, "warn Degraded. 1 of 3 members are healthy."},
-		"cut off from everything":                                 {cutOff(states.Unknown), advice, "bad Cluster unreachable. i-a cannot reach a working member, and cannot tell"},
+		"cut off from everything":                                 {cutOff(states.Unknown), advice, "bad Cluster unreachable. i-a reports: "},
 		"cut off from its peers":                                  {cutOff(states.Yes), advice, "warn Member isolated. The cluster serves clients"},
 		"a replacement during an outage":                          {replacement, nil, "bad Quorum lost."},
 		"a restore":                                               {func(o *states.Observation) { replacement(o); restores(o) }, advice, "bad Restoring. Clients cannot write until i-b has restored"},

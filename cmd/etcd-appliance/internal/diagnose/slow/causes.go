@@ -47,6 +47,7 @@ const (
 	busy   = 0.9 // of the processors
 	stolen = 0.05
 	sends  = 5e6  // bytes/s to clients, from all members together
+	fills  = 5e5  // bytes/s of a client that may be why the memory is full
 	reads  = 5000 // 1/s
 )
 
@@ -77,7 +78,9 @@ func memory(members []Member, host Host) ([]Cause, string) {
 	case !host.Memory.IsShort():
 		return nil, left
 	}
-	if clients := members[i].Clients; len(clients) > 0 {
+	if clients := members[i].Clients; len(clients) == 0 || clients[0].Reads+clients[0].Writes < fills {
+		text += " No client is busy there now. After a restart they use another member: measure there, with --instance."
+	} else {
 		top := &clients[0]
 		text += fmt.Sprintf(" %s is its busiest client: it reads %s and sends %s per second.", top.title(), size(top.Reads), size(top.Writes))
 	}

@@ -1,9 +1,12 @@
 package slow
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -62,6 +65,19 @@ func TestCauses_TheLikeliestFirst(t *testing.T) {
 			t.Errorf("%s: %+v, want %q first", c.what, causes, c.want)
 		case len(usual) == 0:
 			t.Errorf("%s: nothing was excluded", c.what)
+		}
+	}
+}
+
+func TestMemory_NamesOnlyAClientThatIsBusy(t *testing.T) {
+	host := Host{Name: "i-a", Memory: hostmemory.Memory{Total: 8e9, Available: 7e9}, OutOfMemory: time.Unix(3600, 0)}
+	for reads, want := range map[float64]string{
+		60e6: "etcd on i-a ran out of memory at 01:00:00 UTC. 10.0.1.5 (app) is its busiest client: it reads 60 MB",
+		6e3:  "etcd on i-a ran out of memory at 01:00:00 UTC. No client is busy there now.",
+	} {
+		members := []Member{{Name: "i-a", IsHere: true, Clients: []Client{{Address: netip.MustParseAddr("10.0.1.5"), Who: "app", Reads: reads}}}}
+		if causes, _ := Causes(members, host); len(causes) != 1 || !strings.HasPrefix(causes[0].Text, want) {
+			t.Errorf("got %+v, want %q", causes, want)
 		}
 	}
 }

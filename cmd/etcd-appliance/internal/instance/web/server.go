@@ -1,4 +1,5 @@
-package status
+// Package web is the daemon's HTTP server: its status, its page, its metrics and its health checks.
+package web
 
 import (
 	"context"
@@ -9,16 +10,31 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
 
-	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/openconns"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
+
+// Server serves a board, and counts what the daemon does.
+type Server struct {
+	*status.Board
+	// Copies reads the data directories of this instance. It can be nil.
+	Copies func() []states.DataCopy
+
+	counters *counters
+	copies   copiesCache
+}
+
+// NewServer returns a server that does not listen yet.
+func NewServer(b *status.Board) *Server { return &Server{Board: b, counters: newCounters()} }
 
 // Handler serves the board. It reads only the latest snapshot of the loop. For the page it also checks the other members,
 // and for /copies it reads the disk.
-func (b *Board) Handler() http.Handler {
+func (b *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w)(b.Latest().Alive(b.Now()))
@@ -26,15 +42,15 @@ func (b *Board) Handler() http.Handler {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w)(b.Latest().Ready(b.Now()))
 	})
-	mux.HandleFunc("GET /status", b.serveJSON(func(_ *http.Request, s *Snapshot) ([]byte, error) {
+	mux.HandleFunc("GET /status", b.serveJSON(func(_ *http.Request, s *status.Snapshot) ([]byte, error) {
 		return json.MarshalIndent(b.Status(s), "", "  ")
 	}))
 	mux.HandleFunc("GET /{$}", servePage)
-	mux.HandleFunc("GET /view", b.serveJSON(func(r *http.Request, s *Snapshot) ([]byte, error) {
-		return json.Marshal(b.view(r.Context(), s, r.Host))
+	mux.HandleFunc("GET /view", b.serveJSON(func(r *http.Request, s *status.Snapshot) ([]byte, error) {
+		return json.Marshal(b.View(r.Context(), s, r.Host))
 	}))
 	if b.Copies != nil {
-		mux.HandleFunc("GET /copies", b.serveJSON(func(*http.Request, *Snapshot) ([]byte, error) {
+		mux.HandleFunc("GET /copies", b.serveJSON(func(*http.Request, *status.Snapshot) ([]byte, error) {
 			return json.MarshalIndent(b.copies.latest(b), "", "  ")
 		}))
 	}
@@ -62,7 +78,7 @@ func plain(w http.ResponseWriter) {
 }
 
 // serveJSON responds with what encode makes of the latest snapshot, or with 503 before the first.
-func (b *Board) serveJSON(encode func(*http.Request, *Snapshot) ([]byte, error)) http.HandlerFunc {
+func (b *Server) serveJSON(encode func(*http.Request, *status.Snapshot) ([]byte, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s := b.Latest()
 		if s == nil {
@@ -88,7 +104,7 @@ const (
 )
 
 // Serve serves the board at an address until ctx ends. If the address is not available, it logs an error and retries.
-func (b *Board) Serve(ctx context.Context, address string, log zerolog.Logger) {
+func (b *Server) Serve(ctx context.Context, address string, log zerolog.Logger) {
 	serve(ctx, address, b.onlyOwnHost(b.Handler()), log, again, statusMessages)
 }
 
@@ -137,38 +153,4 @@ func serveOn(ctx context.Context, l net.Listener, handler http.Handler) error {
 		return err
 	}
 	return nil
-}
-
-// Ask reads the status of the daemon that serves it at an address.
-func Ask(ctx context.Context, client *http.Client, address string) (Status, error) {
-	body, err := fetch(ctx, client, address, "/status")
-	if err != nil {
-		return Status{}, err
-	}
-	var s Status
-	if err := json.Unmarshal(body, &s); err != nil {
-		return Status{}, fmt.Errorf("the response is not a status: %w", err)
-	}
-	if s.API != API {
-		return Status{}, fmt.Errorf("the response is not a status of version %d", API)
-	}
-	return s, nil
-}
-
-// fetch returns the response of the daemon at an address.
-func fetch(ctx context.Context, client *http.Client, address, path string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = response.Body.Close() }()
-	body, err := effects.ReadAtMost(response.Body, 4<<20)
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("unexpected response %s: %.200q", response.Status, body)
-	}
-	return body, err
 }

@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"io"
@@ -8,13 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 func askCopies(t *testing.T, h http.Handler) ([]states.DataCopy, error) {
 	server := httptest.NewServer(h)
 	defer server.Close()
-	return AskCopies(t.Context(), server.Client(), server.Listener.Addr().String())
+	return status.AskCopies(t.Context(), server.Client(), server.Listener.Addr().String())
 }
 
 func TestCopies_AreServedFromCache(t *testing.T) {

@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"time"
@@ -37,31 +37,39 @@ func newCounters() *counters {
 		aws: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "aws_calls_total", Help: "Number of attempted AWS requests, by outcome: ok, throttled or failed.",
 		}, []string{"service", "action", "outcome"}),
-		transitions: make(map[states.Edge]prometheus.Counter, len(table)),
+		transitions: make(map[states.Edge]prometheus.Counter, len(states.Edges())),
 	}
-	for _, e := range table {
+	for _, e := range states.Edges() {
 		c.transitions[e] = c.perEdge.WithLabelValues(string(e.From), string(e.To), string(e.On))
 	}
 	return c
 }
 
-func (c *counters) turned(took time.Duration, taken []states.Edge) {
-	c.turns.Observe(took.Seconds())
-	for _, e := range taken {
-		c.transitions[e].Inc()
+// Decided counts a decision, and records it on the board.
+func (b *Server) Decided(at time.Time, d *states.Decision) {
+	b.counters.decisions.Inc()
+	b.Board.Decided(at, d)
+}
+
+// Turned counts a turn, and publishes it on the board.
+func (b *Server) Turned(facts *states.Observation, d *states.Decision) {
+	b.Board.Turned(facts, d)
+	b.counters.turns.Observe(b.Latest().Ended.Sub(facts.Now).Seconds())
+	for _, e := range d.Edges() {
+		b.counters.transitions[e].Inc()
 	}
 }
 
 // Called counts an attempted call to AWS. Any goroutine may call it.
-func (b *Board) Called(service, action string, outcome awsclient.Outcome) {
+func (b *Server) Called(service, action string, outcome awsclient.Outcome) {
 	b.counters.aws.WithLabelValues(service, action, string(outcome)).Inc()
 }
 
 // Registry returns the metrics for Prometheus. It is not the default registry, because linked packages could add metrics there.
-func (b *Board) Registry() *prometheus.Registry {
+func (b *Server) Registry() *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(
-		b.counters.decisions, b.counters.turns, b.counters.perEdge, b.counters.aws, gauges{b},
+		b.counters.decisions, b.counters.turns, b.counters.perEdge, b.counters.aws, gauges{b.Board},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	return r

@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"flag"
@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
@@ -33,8 +35,8 @@ func TestScreenshots_ShowAHealthyCluster(t *testing.T) {
 	b := newBoard()
 	b.Version, b.Recorder.Version = "v0.1.0", "v0.1.0"
 	b.turn(o, &elected)
-	b.Certified([]Certificate{{Setting: AuthorityKey, Expiry: tlsfiles.Expiry{NotAfter: noon.AddDate(0, 0, 7)}}})
-	screen := b.Others.around(t.Context(), b.Status(b.Latest()), "").Screen(noon.Add(time.Second))
+	b.Certified([]status.Certificate{{Setting: status.AuthorityKey, Expiry: tlsfiles.Expiry{NotAfter: noon.AddDate(0, 0, 7)}}})
+	screen := b.Survey(t.Context(), b.Latest()).Screen(noon.Add(time.Second))
 	if !strings.HasPrefix(screen, "Healthy.") {
 		t.Fatalf("the example cluster is not healthy:\n%s", screen)
 	}

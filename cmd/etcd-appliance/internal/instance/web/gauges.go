@@ -1,9 +1,13 @@
-package status
+package web
 
 import (
 	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -12,7 +16,7 @@ import (
 )
 
 // gauges collects the metrics of the last turn. An unknown value is left out, because a missing series is not the same as 0.
-type gauges struct{ board *Board }
+type gauges struct{ board *status.Board }
 
 func gauge(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(namespace+"_"+name, help, labels, nil)
@@ -77,7 +81,7 @@ func (gauges) Describe(chan<- *prometheus.Desc) {}
 func (g gauges) Collect(to chan<- prometheus.Metric) {
 	set := setter(to)
 	set.value(buildInfo, 1, g.board.Version, runtime.Version())
-	for _, c := range firstOfEach(g.board.certified()) {
+	for _, c := range status.FirstOfEach(g.board.Certificates()) {
 		set.value(expiration, seconds(c.NotAfter), c.Setting, c.File)
 	}
 	s := g.board.Latest()
@@ -106,15 +110,19 @@ func (g gauges) Collect(to chan<- prometheus.Metric) {
 		set.value(reports, float64(byCode[code]), string(code))
 	}
 	set.value(busy, float64(len(s.Busy)))
-	set.own(s, now)
-	set.cluster(s)
-	set.space(s)
+	shown := g.board.Status(s)
+	set.own(s, &shown, now)
+	set.cluster(s, &shown)
+	set.space(&shown)
 	set.speed(s)
-	if a := s.archive(); a != nil && a.Complete != nil {
+	if a := shown.Archive; a != nil && a.Complete != nil {
 		set.value(archived, seconds(*a.Complete))
 	}
-	set.verification(s)
-	if known, _ := g.board.drift(s); known != states.Unknown {
+	if v := shown.Verification; v != nil && v.Damage == "" {
+		set.value(oldestArchived, max(seconds(v.Oldest), seconds(s.Facts.Archive.Resumed)))
+		set.value(verified, seconds(v.Time))
+	}
+	if known := shown.DNS.Drift.Is; known != states.Unknown {
 		set.truth(drift, known == states.Yes)
 	}
 }
@@ -139,44 +147,31 @@ func (to setter) truth(d *prometheus.Desc, is bool, labels ...string) {
 
 func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
-func (to setter) own(s *Snapshot, now time.Time) {
-	f := &s.Facts
-	is, _ := s.Ready(now)
-	to.truth(ready, is)
-	to.value(unhealthy, s.unhealthy(is, now).Seconds())
-	to.truth(leads, s.leads())
-	to.value(exits, float64(f.Process.Exits))
-	to.value(versions, 1, s.running(), s.wanted())
-	to.truth(changing, f.Changing())
+func (to setter) own(s *status.Snapshot, shown *status.Status, now time.Time) {
+	local := s.Facts.Local()
+	to.truth(ready, shown.Ready)
+	to.value(unhealthy, s.Unhealthy(shown.Ready, now).Seconds())
+	to.truth(leads, local.Serves() && local.Leader == local.MemberID)
+	to.value(exits, float64(shown.Member.Exits))
+	to.value(versions, 1, shown.Etcd.Running, shown.Etcd.Wanted)
+	to.truth(changing, shown.Etcd.Changing)
 }
 
-// unhealthy returns how long the member has not been ready. If it never was, this is the time since the daemon started.
-func (s *Snapshot) unhealthy(ready bool, now time.Time) time.Duration {
-	switch {
-	case ready:
-		return 0
-	case s.Healthy.IsZero():
-		return now.Sub(s.Started)
-	default:
-		return now.Sub(s.Healthy)
-	}
-}
-
-func (to setter) cluster(s *Snapshot) {
+func (to setter) cluster(s *status.Snapshot, shown *status.Status) {
 	f, c := &s.Facts, &s.Facts.Cluster
 	if c.Known != states.Unknown {
 		to.truth(quorum, c.Known == states.Yes)
 	}
 	if c.ID != 0 {
-		to.value(clusterID, 1, hex(c.ID))
+		to.value(clusterID, 1, strconv.FormatUint(c.ID, 16))
 	}
 	if c.Known == states.Yes {
-		to.members(s)
+		to.members(shown.Members.List)
 	}
-	if g := s.group(); g.Known.Is == states.Yes {
+	if g := &shown.Group; g.Known.Is == states.Yes {
 		to.value(desired, float64(g.Desired))
 		to.value(silentIn, float64(len(g.Silent)))
-		to.value(inGroup, float64(g.size()))
+		to.value(inGroup, count(g.Instances, func(in status.Instance) bool { return in.InGroup }))
 	}
 	if u := &c.Upgrade; u.Known == states.Yes {
 		to.truth(locked, u.Lock.Owner != "")
@@ -186,18 +181,66 @@ func (to setter) cluster(s *Snapshot) {
 	}
 }
 
-func (to setter) members(s *Snapshot) {
-	list := s.members().List
-	c := countOf(list)
-	to.value(members, float64(c.voters), "voter")
-	to.value(members, float64(len(list)-c.voters), "learner")
-	if c.unknown() > 0 {
+func count[T any](list []T, holds func(T) bool) (n float64) {
+	for _, one := range list {
+		if holds(one) {
+			n++
+		}
+	}
+	return n
+}
+
+func (to setter) members(list []status.Member) {
+	voters := slices.DeleteFunc(slices.Clone(list), func(m status.Member) bool { return m.Role == status.Learner })
+	to.value(members, float64(len(voters)), "voter")
+	to.value(members, float64(len(list)-len(voters)), "learner")
+	if slices.ContainsFunc(voters, func(m status.Member) bool { return m.Health.Is == states.Unknown }) {
 		return
 	}
-	to.value(healthy, float64(c.healthy))
+	to.value(healthy, count(voters, func(m status.Member) bool { return m.Health.Is == states.Yes }))
 	for i := range list {
 		if m := &list[i]; m.Lag != nil {
 			to.value(lag, float64(*m.Lag), m.Instance, m.ID)
 		}
 	}
+}
+
+func (to setter) space(shown *status.Status) {
+	if d := shown.Disk; d != nil {
+		to.value(diskFree, float64(d.Free))
+		to.value(diskSize, float64(d.Size))
+	}
+	if d := shown.Database; d != nil {
+		to.value(databaseSize, float64(d.Size))
+		if d.InUse != 0 {
+			to.value(databaseInUse, float64(d.InUse))
+		}
+		if d.Quota != 0 {
+			to.value(databaseQuota, float64(d.Quota))
+		}
+		if d.Compacted != nil {
+			to.value(compacted, seconds(*d.Compacted))
+		}
+		if d.Defragmented != nil {
+			to.value(defragmented, seconds(*d.Defragmented))
+		}
+	}
+	if m := &shown.Member; m.Answers.Is == states.Yes {
+		for _, kind := range []string{"NOSPACE", "CORRUPT"} {
+			to.truth(alarm, m.Alarm == kind, kind)
+		}
+	}
+}
+
+func (to setter) speed(s *status.Snapshot) {
+	own := s.Facts.SpeedOf(s.Facts.Cluster.Local.MemberID)
+	if own.Over == 0 {
+		return
+	}
+	for metric, took := range map[*prometheus.Desc]time.Duration{writeTime: own.Write, commitTime: own.Commit, roundTrip: own.RoundTrip} {
+		if took != 0 {
+			to.value(metric, took.Seconds())
+		}
+	}
+	to.value(slowShare, own.Slow)
 }

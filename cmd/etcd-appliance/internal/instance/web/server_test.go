@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 
-	"github.com/etcd-appliance/etcd-appliance/states"
+	"github.com/rs/zerolog"
 )
 
 func get(t *testing.T, h http.Handler, path string) *httptest.ResponseRecorder {
@@ -31,14 +31,14 @@ func TestProbes_FailWithAReason(t *testing.T) {
 	ill.Cluster.Local.Leader = 0
 	late := func() time.Time { return noon.Add(time.Minute) }
 	for what, c := range map[string]struct {
-		board                    func() *Board
+		board                    func() *Server
 		healthz, readyz, details int
 		says                     string // of readyz
 	}{
 		"before the first turn": {newBoard, 503, 503, 503, "is still starting"},
 		"healthy":               {board, 200, 200, 200, "ok"},
-		"no leader":             {func() *Board { b := newBoard(); b.turn(ill, follows); return b }, 200, 503, 200, "the member has no leader"},
-		"the loop is stalled":   {func() *Board { b := board(); b.Now = late; return b }, 503, 503, 200, "stalled: it has made no progress for 1m0s"},
+		"no leader":             {func() *Server { b := newBoard(); b.turn(ill, follows); return b }, 200, 503, 200, "the member has no leader"},
+		"the loop is stalled":   {func() *Server { b := board(); b.Now = late; return b }, 503, 503, 200, "stalled: it has made no progress for 1m0s"},
 	} {
 		h := c.board().Handler()
 		for path, want := range map[string]int{"/healthz": c.healthz, "/readyz": c.readyz, "/status": c.details, "/view": c.details, "/": 200, "/metrics": 200, "/nothing": 404} {
@@ -49,7 +49,7 @@ func TestProbes_FailWithAReason(t *testing.T) {
 		if got := strings.TrimSpace(get(t, h, "/readyz").Body.String()); !strings.Contains(got, c.says) {
 			t.Errorf("%s: /readyz says %q, want %q", what, got, c.says)
 		}
-		var s Status
+		var s status.Status
 		if err := json.Unmarshal(get(t, h, "/status").Body.Bytes(), &s); err == nil && (s.Ready != (c.readyz == 200) || !s.Ready && !strings.Contains(s.NotReady, c.says)) {
 			t.Errorf("%s: /status says ready %t, %q", what, s.Ready, s.NotReady)
 		}
@@ -62,20 +62,6 @@ func TestHandler_RejectsPost(t *testing.T) {
 	if w.Code != http.StatusMethodNotAllowed {
 		t.Errorf("POST is answered with %d", w.Code)
 	}
-}
-
-// Other programs depend on this format. If a field is removed or changes its meaning, API increases.
-func TestStatus_MatchesGoldenFiles(t *testing.T) {
-	golden(t, "leader.json", get(t, board().Handler(), "/status").Body.String())
-	b := newBoard()
-	o := following()
-	o.Process.Exits, o.Process.Exited, o.Process.Detail = 2, noon.Add(-time.Minute), "exit status 1: panic"
-	o.Cluster.Upgrade.Lock = states.UpgradeLock{Owner: "i-c", From: states.MinorVersion{Major: 3, Minor: 6}, To: states.MinorVersion{Major: 3, Minor: 7}}
-	o.Cluster.Upgrade.Halted = states.UpgradeLock{Owner: "an unreadable record", Why: "hello"}
-	b.turn(o, follows)
-	golden(t, "follower.json", get(t, b.Handler(), "/status").Body.String())
-	fresh := boardOf(&states.Observation{Now: noon}, &states.Decision{From: states.Discovering, To: states.Discovering, Why: "waiting for the instance ID from the metadata service"})
-	golden(t, "fresh.json", get(t, fresh.Handler(), "/status").Body.String())
 }
 
 // lockedBuffer is a buffer that one goroutine writes and another one reads.
@@ -125,7 +111,7 @@ func TestServe_LogsAUsedAddressOnceAndRetries(t *testing.T) {
 	}
 	_ = other.Close()
 	until(t, "it serves", func() bool { return strings.Contains(log.String(), "serving the status") })
-	s, err := Ask(t.Context(), http.DefaultClient, address)
+	s, err := status.Ask(t.Context(), http.DefaultClient, address)
 	if err != nil || s.Instance != "i-a" {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -232,23 +218,20 @@ func TestTurned_DoesNotWaitForReaders(t *testing.T) {
 	until(t, "the turns end before the stalled responses", turned.Load)
 }
 
-func TestAsk_RejectsOtherResponses(t *testing.T) {
-	for answer, want := range map[string]string{"<html>": "not a status", `{"api":9}`: "version 1", `{}`: "version 1"} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, answer) }))
-		_, err := Ask(t.Context(), http.DefaultClient, strings.TrimPrefix(server.URL, "http://"))
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", answer, err)
-		}
-		server.Close()
-	}
-}
-
-func TestStatus_SurvivesJSON(t *testing.T) {
-	want, got := get(t, board().Handler(), "/status").Body.String(), Status{}
-	if err := json.Unmarshal([]byte(want), &got); err != nil {
+func TestInput_RequestHeadersHaveLimit(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
 		t.Fatal(err)
 	}
-	if again, _ := json.MarshalIndent(got, "", "  "); string(again)+"\n" != want {
-		t.Errorf("got  %s\nwant %s", again, want)
+	go func() { _ = serveOn(t.Context(), l, http.NotFoundHandler()) }()
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	for size, want := range map[int]int{19 << 10: http.StatusNotFound, 20 << 10: http.StatusRequestHeaderFieldsTooLarge} {
+		r, err := client.Get("http://" + l.Addr().String() + "/" + strings.Repeat("a", size))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Body.Close(); r.StatusCode != want {
+			t.Errorf("%d bytes: %s", size, r.Status)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 // onlyOwnHost rejects requests whose Host header does not name this instance. This prevents DNS rebinding: a web site changes its own DNS name
 // to the address of this server, and a browser in the VPC then lets the site read the answers. The name of a web site has a dot and is no IP
 // address, so other names are accepted.
-func (b *Board) onlyOwnHost(next http.Handler) http.Handler {
+func (b *Server) onlyOwnHost(next http.Handler) http.Handler {
 	self, _ := os.Hostname()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !b.answersTo(r.Host, self) {
@@ -27,7 +27,7 @@ func (b *Board) onlyOwnHost(next http.Handler) http.Handler {
 
 // answersTo reports whether a Host header is accepted: an IP address, a name without a dot, the host name, the private DNS name of EC2, or the
 // DNS name of the cluster.
-func (b *Board) answersTo(host, self string) bool {
+func (b *Server) answersTo(host, self string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -40,6 +40,6 @@ func (b *Board) answersTo(host, self string) bool {
 		return false
 	}
 	instance, _ := s.Facts.Group.Instance(s.Facts.Self.ID)
-	_, cluster := b.names(&s.Facts)
+	cluster := b.Status(s).DNS.Name
 	return host == strings.ToLower(instance.DNSName) || host == strings.TrimSuffix(strings.ToLower(cluster), ".")
 }

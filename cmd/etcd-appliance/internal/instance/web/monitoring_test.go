@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"encoding/json"
@@ -14,6 +14,8 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 )
+
+const monitoringDir = "../../status/monitoring"
 
 // rule is an alert in alerts.yaml.
 type rule struct {
@@ -45,11 +47,11 @@ func existing(t *testing.T, names []string, where, expr string) {
 
 func TestAlerts_HaveARunbookAndATest(t *testing.T) {
 	names := own(t)
-	runbook, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "reports.md"))
+	runbook, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "..", "docs", "reports.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	tests, err := os.ReadFile(filepath.Join("monitoring", "testdata", "alerts_test.yaml"))
+	tests, err := os.ReadFile(filepath.Join(monitoringDir, "testdata", "alerts_test.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +92,7 @@ func TestAlerts_PassPromtool(t *testing.T) {
 	}
 	for _, args := range [][]string{{"check", "rules", "alerts.yaml"}, {"test", "rules", filepath.Join("testdata", "alerts_test.yaml")}} {
 		cmd := exec.Command(promtool, args...)
-		cmd.Dir = "monitoring"
+		cmd.Dir = monitoringDir
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}

@@ -2,14 +2,9 @@ package status
 
 import (
 	"context"
-	"crypto/sha256"
-	_ "embed" // the page
-	"encoding/base64"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,32 +12,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// pageText is the static page. Its script reads GET /view every few seconds.
-var pageText = strings.Replace(pageFile, "<!-- states -->", picture(), 1)
-
-//go:embed page.html
-var pageFile string
-
-// policy allows the page to run only its own script, and to connect only to this daemon.
-var policy = "default-src 'none'; style-src 'unsafe-inline'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; script-src 'sha256-" + scriptHash() + "'"
-
-func scriptHash() string {
-	_, script, _ := strings.Cut(pageText, "<script>")
-	script, _, _ = strings.Cut(script, "</script>")
-	sum := sha256.Sum256([]byte(script))
-	return base64.StdEncoding.EncodeToString(sum[:])
-}
-
-func servePage(w http.ResponseWriter, _ *http.Request) {
-	plain(w)
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Header().Set("Content-Security-Policy", policy)
-	w.Header().Set("Referrer-Policy", "no-referrer")
-	_, _ = w.Write([]byte(pageText))
-}
-
-// view is the text on the page.
-type view struct {
+// PageText is the text on the daemon's page.
+type PageText struct {
 	Cluster   string         `json:"cluster"`
 	Instance  string         `json:"instance"` // whose daemon answers
 	Stalled   string         `json:"stalled"`  // why the shown state can be out of date
@@ -72,11 +43,10 @@ type viewDecision struct {
 	Reason   string `json:"reason"`
 }
 
-// view returns what the page shows to a browser that has found this daemon at a host.
-func (b *Board) view(ctx context.Context, s *Snapshot, host string) view {
-	here, now := b.Status(s), b.Now()
-	seen := b.survey.latest(ctx, b, here)
-	v := view{
+// View returns what the page shows to a browser that has found this daemon at a host.
+func (b *Board) View(ctx context.Context, s *Snapshot, host string) PageText {
+	here, seen, now := b.Status(s), b.Survey(ctx, s), b.Now()
+	v := PageText{
 		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: seen.advice(), Problems: seen.others(), Docs: docs.Pages + "reports.md",
 		Members: seen.rows(now), Sections: seen.sections(now), State: here.State, Edges: []string{}, Decisions: []viewDecision{},
 	}
@@ -90,7 +60,7 @@ func (b *Board) view(ctx context.Context, s *Snapshot, host string) view {
 		}
 		v.Change = "last transition " + ago(now, d.At) + " ago:"
 		for _, e := range d.Edges {
-			v.Edges = append(v.Edges, edgeID(e))
+			v.Edges = append(v.Edges, EdgeID(e))
 			v.Change += fmt.Sprintf(" %s → %s (%s)", e.From.Activity(), e.To.Activity(), e.On)
 		}
 	}
@@ -116,6 +86,11 @@ func (v *Survey) others() []viewProblem {
 		list = append(list, one)
 	}
 	return list
+}
+
+// Survey returns the state of the cluster, with what the other daemons know.
+func (b *Board) Survey(ctx context.Context, s *Snapshot) *Survey {
+	return b.survey.latest(ctx, b, b.Status(s))
 }
 
 // surveyRest is how long a survey is reused. So many readers of the page cause no more requests to the members than one.
@@ -156,4 +131,12 @@ func ago(now, then time.Time) string {
 	default:
 		return strconv.Itoa(int(d.Hours())/24) + "d" + strconv.Itoa(int(d.Hours())%24) + "h"
 	}
+}
+
+// EdgeID returns the ID of the arrow of an edge. All edges to Leaving have one arrow.
+func EdgeID(e states.Edge) string {
+	if e.To == states.Leaving {
+		return string(e.To)
+	}
+	return string(e.From) + " " + string(e.To)
 }

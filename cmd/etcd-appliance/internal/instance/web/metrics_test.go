@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"regexp"
@@ -42,7 +42,7 @@ func TestMetrics_FollowTheConventionsOfPrometheus(t *testing.T) {
 }
 
 // values returns our metrics as scraped, each as "name{labels} value".
-func values(t *testing.T, b *Board) []string {
+func values(t *testing.T, b *Server) []string {
 	t.Helper()
 	return slices.DeleteFunc(strings.Split(get(t, b.Handler(), "/metrics").Body.String(), "\n"), func(line string) bool {
 		return !strings.HasPrefix(line, namespace+"_")
@@ -124,5 +124,23 @@ func TestMetrics_AcceptAnyMemberName(t *testing.T) {
 	b := boardOf(o, follows)
 	if _, err := b.Registry().Gather(); err != nil {
 		t.Error(err)
+	}
+}
+
+// A file can contain several certificates.
+func TestCertificateGauges_ShowTheFirstExpiryOfEachFile(t *testing.T) {
+	gauges := func(b *Server) []string {
+		return slices.DeleteFunc(values(t, b), func(line string) bool { return !strings.Contains(line, "appliance_certificate") })
+	}
+	got, want := gauges(board()), []string{
+		`etcd_appliance_certificate_expiration_timestamp_seconds{file="/etc/etcd/ca.pem",setting="trusted-ca-file"} 1.7689968e+09`,
+		`etcd_appliance_certificate_expiration_timestamp_seconds{file="/etc/etcd/server.pem",setting="cert-file"} 1.7750448e+09`,
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	plain := boardOf(leading(), follows)
+	if got := gauges(plain); len(got) > 0 {
+		t.Errorf("without TLS: %q", got)
 	}
 }

@@ -1,10 +1,12 @@
-package status
+package web
 
 import (
 	"fmt"
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -43,15 +45,16 @@ func picture() string {
 		fmt.Fprintf(&b, "<path class=\"way\" data-edge=\"%s\" d=\"%s\"><title>%s</title></path>\n", id, path, title)
 	}
 	events := map[string][]string{} // events of each arrow
-	for _, e := range table {
-		events[edgeID(e)] = append(events[edgeID(e)], string(e.On))
+	for _, e := range states.Edges() {
+		events[status.EdgeID(e)] = append(events[status.EdgeID(e)], string(e.On))
 	}
+	toLeaving := status.EdgeID(states.Edge{To: states.Leaving})
 	leaving := strings.Join(slices.Compact(events[toLeaving]), ", ")
 	arrow(toLeaving, "M195,338 V389", "any state to "+states.Leaving.Activity()+": "+leaving)
 	fmt.Fprintf(&b, "<text class=\"word\" x=\"204\" y=\"368\">%s</text>\n", leaving)
-	for _, e := range table {
-		if on := events[edgeID(e)]; e.To != states.Leaving && on[0] == string(e.On) { // one arrow for each pair of states
-			arrow(edgeID(e), route([2]states.State{e.From, e.To}), fmt.Sprintf("%s to %s: %s", e.From.Activity(), e.To.Activity(), strings.Join(on, ", ")))
+	for _, e := range states.Edges() {
+		if on := events[status.EdgeID(e)]; e.To != states.Leaving && on[0] == string(e.On) { // one arrow for each pair of states
+			arrow(status.EdgeID(e), route([2]states.State{e.From, e.To}), fmt.Sprintf("%s to %s: %s", e.From.Activity(), e.To.Activity(), strings.Join(on, ", ")))
 		}
 	}
 	for _, s := range states.States() {
@@ -60,17 +63,6 @@ func picture() string {
 			s, p.X-boxWidth/2, p.Y-boxHeight/2, boxWidth, boxHeight, p.X, p.Y, s.Activity())
 	}
 	return b.String()
-}
-
-// toLeaving is the ID of the common arrow from all states to Leaving.
-const toLeaving = "Leaving"
-
-// edgeID returns the ID of the arrow of an edge.
-func edgeID(e states.Edge) string {
-	if e.To == states.Leaving {
-		return toLeaving
-	}
-	return string(e.From) + " " + string(e.To)
 }
 
 // route returns a straight line from box to box. It is shifted to the right, so that the two directions do not overlap.

@@ -7,18 +7,44 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"sync"
-	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// copiesRest is the least time between two reads of the logs. After a slow read the pause is
-// copiesIdle times as long as the read, because etcd needs the disk.
-const (
-	copiesRest = 2 * time.Second
-	copiesIdle = 4
-)
+// Ask reads the status of the daemon that serves it at an address.
+func Ask(ctx context.Context, client *http.Client, address string) (Status, error) {
+	body, err := fetch(ctx, client, address, "/status")
+	if err != nil {
+		return Status{}, err
+	}
+	var s Status
+	if err := json.Unmarshal(body, &s); err != nil {
+		return Status{}, fmt.Errorf("the response is not a status: %w", err)
+	}
+	if s.API != API {
+		return Status{}, fmt.Errorf("the response is not a status of version %d", API)
+	}
+	return s, nil
+}
+
+// fetch returns the response of the daemon at an address.
+func fetch(ctx context.Context, client *http.Client, address, path string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	body, err := effects.ReadAtMost(response.Body, 4<<20)
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("unexpected response %s: %.200q", response.Status, body)
+	}
+	return body, err
+}
 
 // CopyList is the response of /copies.
 type CopyList struct {
@@ -40,27 +66,13 @@ type dataCopy struct {
 	Revision int64 `json:"revision,omitempty"`
 }
 
-// copiesCache holds the last response of /copies.
-type copiesCache struct {
-	mu    sync.Mutex
-	until time.Time
-	last  CopyList
-}
-
-func (c *copiesCache) latest(b *Board) CopyList {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	began := b.Now()
-	if began.Before(c.until) {
-		return c.last
+// CopyListOf returns the response for data directories.
+func CopyListOf(copies []states.DataCopy) CopyList {
+	list := CopyList{Copies: []dataCopy{}}
+	for _, d := range copies {
+		list.Copies = append(list.Copies, dataCopy{d.Name, strconv.FormatUint(d.Cluster, 16), d.End.Term, d.End.Index, d.Revision})
 	}
-	c.last = CopyList{Copies: []dataCopy{}}
-	for _, d := range b.Copies() {
-		c.last.Copies = append(c.last.Copies, dataCopy{d.Name, strconv.FormatUint(d.Cluster, 16), d.End.Term, d.End.Index, d.Revision})
-	}
-	now := b.Now()
-	c.until = now.Add(max(copiesRest, copiesIdle*now.Sub(began)))
-	return c.last
+	return list
 }
 
 // AskCopies returns the data directories of the instance whose daemon serves its status at an

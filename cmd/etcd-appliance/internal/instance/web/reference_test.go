@@ -1,4 +1,4 @@
-package status
+package web
 
 import (
 	"fmt"
@@ -10,13 +10,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/reference"
 )
 
 func TestGoldenMetricsReference(t *testing.T) {
-	p := reference.New(t, "metrics.md", "Metrics", "gauges.go, metrics.go, vitals.go and monitoring/alarms.go in cmd/etcd-appliance/internal/status",
+	p := reference.New(t, "metrics.md", "Metrics", "instance/web/gauges.go, instance/web/metrics.go, status/vitals.go and status/monitoring/alarms.go in cmd/etcd-appliance/internal",
 		"Each daemon serves Prometheus metrics at `/metrics`, on port 2381 by default. If it has a log group, as it does\n"+
 			"in a stack by default, it also sends a few metrics to CloudWatch, where they drive the alarms.")
 
@@ -27,7 +29,7 @@ func TestGoldenMetricsReference(t *testing.T) {
 	p.Heading(2, "CloudWatch metrics")
 	p.Add("These have the namespace `EtcdAppliance` and the dimension `Cluster`.")
 	var rows [][]string
-	for _, f := range reference.Fields(t, reflect.TypeFor[Vitals]()) {
+	for _, f := range reference.Fields(t, reflect.TypeFor[status.Vitals]()) {
 		rows = append(rows, []string{reference.Code(f.Name), reference.Sentence(f.Meaning)})
 	}
 	p.Table([]string{"Metric", "Meaning"}, rows)
