@@ -44,7 +44,7 @@ func TestMemory(t *testing.T) {
 		{"one reader of 60 MB", readsLargeRange(1), 20 * time.Second, states.Yes},
 		{"12 readers of 60 MB", readsLargeRange(12), time.Minute, states.No},
 		{"3000 watchers", watchesLargeValues, time.Minute, states.Unknown},                          // the limit of the collector can suffice,
-		{"large values at 4 MB a second", overwritesLargeValues, 200 * time.Second, states.Unknown}, // last, because its 800 MB of history slow every restart
+		{"large values at 4 MB a second", overwritesLargeValues, 150 * time.Second, states.Unknown}, // last, because its 600 MB of history slow every restart
 	} {
 		t.Run(c.name, s.sampled(t, func(t *testing.T) { s.bears(t, c.load, c.lasts, c.fits) }, expected{lasting: "memory_exhausted"}))
 	}

@@ -78,7 +78,9 @@ func memory(members []Member, host Host) ([]Cause, string) {
 	case !host.Memory.IsShort():
 		return nil, left
 	}
-	if clients := members[i].Clients; len(clients) == 0 || clients[0].Reads+clients[0].Writes < fills {
+	// The archive reads whatever an application writes.
+	clients := slices.DeleteFunc(slices.Clone(members[i].Clients), func(c Client) bool { return c.IsDaemon })
+	if len(clients) == 0 || clients[0].Reads+clients[0].Writes < fills {
 		text += " No client is busy there now. After a restart they use another member: measure there, with --instance."
 	} else {
 		top := &clients[0]

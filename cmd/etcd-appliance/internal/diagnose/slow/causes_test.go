@@ -75,7 +75,7 @@ func TestMemory_NamesOnlyAClientThatIsBusy(t *testing.T) {
 		60e6: "etcd on i-a ran out of memory at 01:00:00 UTC. 10.0.1.5 (app) is its busiest client: it reads 60 MB",
 		6e3:  "etcd on i-a ran out of memory at 01:00:00 UTC. No client is busy there now.",
 	} {
-		members := []Member{{Name: "i-a", IsHere: true, Clients: []Client{{Address: netip.MustParseAddr("10.0.1.5"), Who: "app", Reads: reads}}}}
+		members := []Member{{Name: "i-a", IsHere: true, Clients: []Client{{Reads: 90e6, IsDaemon: true}, {Address: netip.MustParseAddr("10.0.1.5"), Who: "app", Reads: reads}}}}
 		if causes, _ := Causes(members, host); len(causes) != 1 || !strings.HasPrefix(causes[0].Text, want) {
 			t.Errorf("got %+v, want %q", causes, want)
 		}

@@ -21,6 +21,7 @@ type Client struct {
 	Address       netip.Addr
 	Who           string  // empty if the cluster does not know the address
 	Reads, Writes float64 // bytes/s from and to the member
+	IsDaemon      bool    // the address is a member's
 }
 
 // traffic is the bytes that a server has sent and received.
@@ -99,6 +100,7 @@ func NameClients(members []Member, list []states.Member, certificates []issued.C
 	for i := range members {
 		for j := range members[i].Clients {
 			c := &members[i].Clients[j]
+			c.IsDaemon = slices.ContainsFunc(list, func(m states.Member) bool { return m.Address == c.Address.String() })
 			c.Who = strings.Join(slices.Sorted(slices.Values(names[c.Address.String()])), " or ")
 		}
 	}
