@@ -87,7 +87,9 @@ func (c *Checker) keepsEveryWrite() error {
 		if !n.Terminated || by == nil {
 			continue
 		}
-		if len(lost) > 0 {
+		// The plan that gives up silent hosts announces their termination. keepsVolumes still applies.
+		isWanted := func(w ledger.Write) bool { return !c.world.History.Confirmed[c.world.Ledger.Cluster(w)] }
+		if len(lost) > 0 && !c.excuses(operatorGaveUpWrites, !slices.ContainsFunc(lost, isWanted)) {
 			return fmt.Errorf("%s has had %s terminated, with the last copy of %d acknowledged writes", by, n, len(lost))
 		}
 		seen.doomedBy, seen.abandonedBy = nil, nil
