@@ -233,6 +233,8 @@ func (c *Checker) beyondRecovery() (*excuse, string) {
 		return awaitsOperator, "corrupt data has taken the quorum for good"
 	case c.isLostToDeadHosts():
 		return awaitsOperator, "dead hosts have taken the quorum for good"
+	case c.promises.open.hangsUnseen && !c.world.Served().HasQuorum():
+		return hungBehindPartition, "the majority hangs behind a partition, after its reboot"
 	}
 	return nil, ""
 }

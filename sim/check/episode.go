@@ -24,6 +24,7 @@ type episode struct {
 	struck      map[*world.Node]guarantee.Harm // the worst that its faults have done to an instance
 	takesQuorum bool                           // its faults have taken a majority of the voters
 	stallsDisk  bool
+	hangsUnseen bool // guests hang that were rebooted behind a partition, before that has ended
 
 	lastAt      time.Duration // when the last of its faults began
 	endsAt      time.Duration // when the last of them ends
@@ -62,6 +63,7 @@ func (c *Checker) addFailure(f *plan.Fault) {
 	if how.Lasts > 0 {
 		end += time.Duration(f.For)
 	}
+	e.hangsUnseen = e.hangsUnseen || how.Harm == guarantee.Hung && e.endsAt > now && c.rebootedAt > e.lastAt
 	e.rows, e.endsAt, e.lastAt = append(e.rows, row), max(e.endsAt, end), now
 	e.stallsDisk = e.stallsDisk || f.Kind == "disk stalls"
 	if e.struck == nil {
@@ -155,6 +157,8 @@ func (c *Checker) waitsByException() *excuse {
 		return diedLaunching
 	case !w.Served().HasQuorum() && slices.ContainsFunc(w.Cloud.Instances(), c.isHungInShutdown):
 		return forcedShutdown
+	case !w.Served().HasQuorum() && e.hangsUnseen:
+		return hungBehindPartition
 	case member != nil && e.struck[member] == guarantee.Passes && e.takes(guarantee.Daemon) && member.Daemon.Agent == nil:
 		return notShed
 	}

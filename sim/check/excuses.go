@@ -91,6 +91,7 @@ var (
 	awaitsOperator        = newException("G2, L1", "the daemons wait for an operator to follow a report; in the first tier only if corrupt data or dead hosts have taken the quorum", "wait for you")
 	launchHeld            = newException("G2", "no daemon runs that could abandon the launch of a terminated or dead instance", "the launching hook's 15 minutes")
 	diedLaunching         = newException("G2", "a dead voter is still in its launching hook, where the group has not marked it", "dies before its launch is complete")
+	hungBehindPartition   = newException("G2, L1", "a majority hangs behind the partition during which it was rebooted", "that the reboot had helped")
 	forcedShutdown        = newException("G2", "EC2 waits for a hung voter to shut down, which may serve until then", "takes about ten minutes for that")
 	failsDuringRollout    = newException("G2", "a failure takes the quorum while a refresh has four voters, or an upgrade restarts one", "while an upgrade restarts")
 	notShed               = newException("G2", "the client's member is cut off, and has no daemon that could shed it", "until that daemon returns")

@@ -135,7 +135,7 @@ func TestAlarms_EqualTheTemplate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, constant := range regexp.MustCompile(`const (\w+) = ("[\w-]+")`).FindAllStringSubmatch(string(text), -1) {
+	for _, constant := range regexp.MustCompile(`(\w+Alarm) += ("[\w-]+")`).FindAllStringSubmatch(string(text), -1) {
 		text = []byte(strings.ReplaceAll(string(text), ", "+constant[1]+",", ", "+constant[2]+","))
 	}
 	var template, ours []string
