@@ -199,14 +199,16 @@ func (s *sample) liesAboutMembers(facts []fact, want expected) (lies []string) {
 			lies = append(lies, text)
 		}
 	}
+	isHidden := s.Verdict.Title == "Approval pending" // that member listens only on its own instance
 	for _, m := range s.Members {
 		serves := func(f fact) bool { return slices.Contains(f.serving(), m.Instance) }
-		lie(m.Health == "yes" && m.Role != "learner", func(f fact) bool { return !serves(f) }, m.Instance+" is not healthy")
+		lie(m.Health == "yes" && m.Role != "learner" && !isHidden, func(f fact) bool { return !serves(f) }, m.Instance+" is not healthy")
 		lie(m.Health == "no", serves, m.Instance+" is healthy")
 	}
 	isBad := s.Verdict.Grade == "bad"
 	lie(isBad, func(f fact) bool { return len(f.serving()) > 0 }, "clients are served")
-	lie(!isBad, func(f fact) bool { return len(f.serving()) == 0 }, "no client is served")
+	// "No leader" is only a warning, but says that clients cannot write.
+	lie(!isBad && s.Verdict.Title != "No leader", func(f fact) bool { return len(f.serving()) == 0 }, "no client is served")
 	lie(s.Healthy, func(f fact) bool { return len(f.serving()) != 3 }, "the cluster is not whole")
 	lasts := want.lasting != "" && regexp.MustCompile(want.lasting).MatchString(s.Verdict.Report)
 	lie(!s.Healthy && !lasts, func(f fact) bool {
