@@ -72,6 +72,9 @@ type Mark struct {
 // MarkEvery is how often the writer adds a [Mark].
 const MarkEvery = time.Minute
 
+// MarkOverdue is the age of the newest [Mark] from which no leader is at work.
+const MarkOverdue = 2 * MarkEvery
+
 // Verification is the last verification of the archive, whichever instance has made it: the newest
 // revision was rebuilt from S3 alone, and compared with the cluster.
 type Verification struct {

@@ -11,7 +11,7 @@ import (
 
 const (
 	// hangTimeout is how long the voters must be silent, and the archive without a new [Mark].
-	hangTimeout = 2 * MarkEvery
+	hangTimeout = MarkOverdue
 	// rebootTimeout is for EC2 to force a reboot, which takes about four minutes, and for the boot.
 	rebootTimeout = 6 * time.Minute
 	// rebootPause is the least time between two reboots of an instance in one outage.

@@ -21,16 +21,13 @@ var ErrMayServe = errors.New("they may be a quorum, and still serve clients")
 // ErrServes is why a command refuses even with [Ports.AbandonSilent].
 var ErrServes = errors.New("the archive shows that they have a quorum, and serve clients")
 
-// markOverdue is the age of the newest mark from which no leader is at work.
-const markOverdue = 2 * states.MarkEvery
-
 // shutdownWait is how long a command waits for EC2 to finish terminations. A broken host can take hours.
 const shutdownWait = 5 * time.Minute
 
 // silence is what a command knows of the voters that neither respond nor are stopped.
 type silence struct {
 	ids      []string
-	quorum   int  // of the voters that are left
+	quorum   int  // the size of a quorum of the remaining voters
 	isEnding bool // EC2 is terminating one of them
 }
 
@@ -79,21 +76,33 @@ func (s *session) checkArchiveIsIdle(ctx context.Context, cluster uint64) error 
 	if s.Archive == nil || s.isArchiveIdle {
 		return nil
 	}
-	first, _ := archive.NewestMark(ctx, s.Archive, s.Clock.Now()) // the plan says if the archive cannot be read
-	wait := min(first.Time.Add(markOverdue).Sub(s.Clock.Now()), markOverdue)
+	first, err := archive.NewestMark(ctx, s.Archive, s.Clock.Now())
+	if err != nil {
+		return nil //nolint:nilerr // the plan says that the archive cannot be read
+	}
+	wait := min(first.Time.Add(states.MarkOverdue).Sub(s.Clock.Now()), states.MarkOverdue)
 	if first.Cluster == cluster && wait > 0 {
 		s.Person.Say(fmt.Sprintf("The silent members have served recently. Watching the archive for up to %s, to see whether they still do.", wait.Round(time.Second)))
 	}
+	silent := strings.Join(s.silence.ids, ", ")
 	for end := s.Clock.Now().Add(wait); first.Cluster == cluster && s.Clock.Now().Before(end); {
 		s.Clock.Sleep(ctx, 2*time.Second)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if next, _ := archive.NewestMark(ctx, s.Archive, s.Clock.Now()); next.Cluster == cluster && next.Time.After(first.Time) {
+		var next archive.Newest
+		next, err = archive.NewestMark(ctx, s.Archive, s.Clock.Now())
+		if next.Cluster == cluster && next.Time.After(first.Time) {
 			return &Refusal{
-				Err:  fmt.Errorf("%s do not respond here, but %w", strings.Join(s.silence.ids, ", "), ErrServes),
+				Err:  fmt.Errorf("%s do not respond here, but %w", silent, ErrServes),
 				Hint: "repair the network between the instances, and do not terminate any",
 			}
+		}
+	}
+	if err != nil { // only the last reading proves that no mark has come
+		return &Refusal{
+			Err:  fmt.Errorf("%s have served recently, and may still do: %w", silent, err),
+			Hint: "run the command again",
 		}
 	}
 	s.isArchiveIdle = true

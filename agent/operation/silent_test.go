@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -80,4 +82,39 @@ func TestRecover_RefusesWhileAnotherDaemonReachesAQuorum(t *testing.T) {
 	ports.AbandonSilent = true
 	_, err := Recover(t.Context(), ports, false)
 	d.expect(err, "i-d reaches a quorum", 0)
+}
+
+// markedStore has one mark, and fails from some time on.
+type markedStore struct {
+	snapshotStore
+	desk    *desk
+	failsAt time.Time
+}
+
+func (s *markedStore) List(ctx context.Context, prefix, after, before string) ([]archive.Object, error) {
+	if prefix != "hourly/0-current/" {
+		return s.snapshotStore.List(ctx, prefix, after, before)
+	}
+	if !s.desk.now.Before(s.failsAt) {
+		return nil, errDown
+	}
+	return []archive.Object{{Name: prefix + deskOpens.UTC().Format("20060102T150405Z-") + archive.ClusterID(oldCluster)}}, nil
+}
+
+func TestRecover_TakesOnlyAReadableArchiveForIdle(t *testing.T) {
+	abandon := func(failsAfter time.Duration) (*desk, error) {
+		d := silenced(t, types.InstanceStateNameRunning)
+		d.archive = &markedStore{desk: d, failsAt: deskOpens.Add(failsAfter)}
+		d.answers = []func() bool{agree}
+		ports := d.ports()
+		ports.AbandonSilent = true
+		_, err := Recover(t.Context(), ports, false)
+		return d, err
+	}
+	if d, err := abandon(time.Hour); err != nil || len(d.tokens) != 1 {
+		t.Errorf("without a new mark: error %v and %d new clusters, want one cluster", err, len(d.tokens))
+	}
+	if d, err := abandon(10 * time.Second); !errors.Is(err, errDown) || len(d.tokens) > 0 {
+		t.Errorf("S3 fails after a recent mark: error %v and %d new clusters, want a refusal", err, len(d.tokens))
+	}
 }
