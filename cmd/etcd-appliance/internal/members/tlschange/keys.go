@@ -124,12 +124,15 @@ func (r *rekeyer) createKey(ctx context.Context) error {
 	id := aws.ToString(out.KeyMetadata.KeyId)
 	r.Say("Created the key " + id + ".")
 	// KMS is eventually consistent, and can deny for a while that the key exists.
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	if err := wait.For(ctx, time.Second, func() (err error) {
-		r.fresh, err = connect.Key(ctx, id)
-		return err
-	}); err != nil {
+	err = wait.Loop{Pause: time.Second, Timeout: 2 * time.Minute}.Until(ctx, func(ctx context.Context) (wait.Progress, error) {
+		key, err := connect.Key(ctx, id)
+		if _, isUnknown := errors.AsType[*types.NotFoundException](err); isUnknown {
+			return wait.Progress{Waiting: err}, nil
+		}
+		r.fresh = key
+		return wait.Progress{Done: true}, err
+	})
+	if err != nil {
 		return cli.WithHint(err, "run the command again with --new-key "+id)
 	}
 	return nil
