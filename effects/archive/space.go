@@ -71,7 +71,12 @@ func CheckStagingSpace(dir string, written, size int64) error {
 		return nil //nolint:nilerr // then it shows while the files are written
 	}
 	whileCopied, whileOpened := withReserve(&s, size, etcdShare), float64(size)+withReserve(&s, logFiles, etcdShare)
-	return checkFree(dir, &s, written, max(whileCopied, whileOpened))
+	needed := max(whileCopied, whileOpened)
+	err := checkFree(dir, &s, written, needed)
+	if err != nil && checkFree(dir, &s, written+size, needed) == nil {
+		return fmt.Errorf("%w; if the daemon is taking a snapshot or verifying the archive, that uses the space until it ends", err)
+	}
+	return err
 }
 
 // LeavingSpace returns a writer for a new file that fails before etcd runs out of disk space.

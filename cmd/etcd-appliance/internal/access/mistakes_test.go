@@ -5,6 +5,8 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"fmt"
 	"io"
 	"math/big"
 	"os"
@@ -28,7 +30,8 @@ func TestCheck_RefusesPatternsAndLists(t *testing.T) {
 
 func newCA(t *testing.T) *x509.Certificate {
 	public, private, _ := ed25519.GenerateKey(nil)
-	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{SerialNumber: big.NewInt(1)}, &x509.Certificate{}, public, private)
+	name := pkix.Name{CommonName: fmt.Sprintf("etcd-appliance prod %.4x clients", []byte(public))}
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{SerialNumber: big.NewInt(1), Subject: name}, &x509.Certificate{}, public, private)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +64,7 @@ func TestAdmit_LosesNoOtherCA(t *testing.T) {
 	has(filepath.Join(dir, "ca.pem"), first)
 	var out strings.Builder
 	err := admit("app", second, &out) // as after rekey
-	copies, _ := filepath.Glob(filepath.Join(dir, "ca.pem.*"))
+	copies, _ := filepath.Glob(filepath.Join(dir, "ca.pem."+strings.Fields(first.Subject.CommonName)[2]))
 	if err != nil || len(copies) != 1 || !strings.Contains(out.String(), copies[0]) {
 		t.Fatalf("got %v and the copies %q, want one that is named in:\n%s", err, copies, &out)
 	}

@@ -2,12 +2,14 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 )
 
 // keepOtherCA saves a ca.pem of another CA. After a key rotation it is to be replaced, but it can
@@ -15,7 +17,8 @@ import (
 func (f *Certificate) keepOtherCA(files *clientFiles, ca *x509.Certificate) error {
 	path := f.files().CA
 	text, err := files.ca.read()
-	if err != nil || len(text) == 0 || holdsCA(text, ca) {
+	old := parseCA(text)
+	if err != nil || len(text) == 0 || isSameCA(old, ca) {
 		return err
 	}
 	switch {
@@ -25,7 +28,8 @@ func (f *Certificate) keepOtherCA(files *clientFiles, ca *x509.Certificate) erro
 	case f.isCareful && !files.existed[files.cert]:
 		return cli.WithHint(fmt.Errorf("%s is the certificate of another CA, so no certificate was written", path), "choose another directory with --dir")
 	}
-	f.formerCA = fmt.Sprintf("%s.%.4x", path, sha256.Sum256(text))
+	keyID := string(authority.TrustIn([]string{old.Subject.CommonName})) // empty for a CA that is not in KMS
+	f.formerCA = path + "." + cmp.Or(keyID, fmt.Sprintf("%.4x", sha256.Sum256(text)))
 	kept, err := findTarget(f.formerCA)
 	if err != nil {
 		return err
@@ -34,12 +38,17 @@ func (f *Certificate) keepOtherCA(files *clientFiles, ca *x509.Certificate) erro
 	return kept.replace(text)
 }
 
-// holdsCA also compares the names, because two clusters can have the same key.
-func holdsCA(text []byte, ca *x509.Certificate) bool {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return false
+// parseCA returns the first certificate of a file, or an empty certificate.
+func parseCA(text []byte) *x509.Certificate {
+	if block, _ := pem.Decode(text); block != nil {
+		if ca, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return ca
+		}
 	}
-	old, err := x509.ParseCertificate(block.Bytes)
-	return err == nil && bytes.Equal(old.RawSubjectPublicKeyInfo, ca.RawSubjectPublicKeyInfo) && bytes.Equal(old.RawSubject, ca.RawSubject)
+	return &x509.Certificate{}
+}
+
+// isSameCA also compares the names, because two clusters can have the same key.
+func isSameCA(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo) && bytes.Equal(a.RawSubject, b.RawSubject)
 }

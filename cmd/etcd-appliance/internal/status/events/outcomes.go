@@ -20,7 +20,7 @@ type outcomes struct {
 	restored string               // the token of the last restore whose result was recorded
 	isDown   bool                 // this daemon has found no member that serves, since it last found one
 	proven   time.Time            // since when it knows that none does; zero while it does not
-	isCutOff bool                 // an event has said that it reaches no quorum, and none that it does again
+	cutOff   time.Time            // the time of the event that it reaches no quorum; zero after one that it does again
 	unserved bool                 // clients could not write, and no event has said that they can again
 }
 
@@ -42,9 +42,13 @@ func (r *Recorder) noteOutcomes(f *states.Observation, d *states.Decision) {
 	}
 	if f.Archive.Restored != 0 && f.Disk.Restored && f.Disk.Token != r.restored {
 		if !r.unserved && r.isDown { // after a total loss no member is left to record it
-			r.add(f, Event{Time: r.proven, Kind: Cluster, Code: OutageBeforeRestore, What: "clients cannot write: no member serves, since this time or earlier"})
+			e := Event{Time: r.proven, Kind: Cluster, Code: OutageBeforeRestore, What: "clients cannot write: no member serves, since this time or earlier"}
+			if !r.cutOff.IsZero() {
+				e.Why = "this instance has reached no quorum since " + r.cutOff.UTC().Format(time.DateTime) + " UTC"
+			}
+			r.add(f, e)
 		}
-		r.restored, r.unserved, r.isCutOff = f.Disk.Token, true, false
+		r.restored, r.unserved, r.cutOff = f.Disk.Token, true, time.Time{}
 		r.noteRestore(f)
 	}
 	r.noteService(f, d)
@@ -63,13 +67,13 @@ func (r *Recorder) noteService(f *states.Observation, d *states.Decision) {
 	isNews := !r.unserved && f.Disk.Joined && !since.IsZero()
 	switch {
 	case isNews && served == states.No && f.Now.Sub(r.proven) >= outageAfter:
-		r.unserved, r.isCutOff = true, false
+		r.unserved, r.cutOff = true, time.Time{}
 		r.add(f, Event{Time: r.proven, Kind: Cluster, What: "clients cannot write: no member serves"})
-	case isNews && served == states.Unknown && !r.isCutOff && f.Now.Sub(since) >= outageAfter:
-		r.isCutOff = true
+	case isNews && served == states.Unknown && r.cutOff.IsZero() && f.Now.Sub(since) >= outageAfter:
+		r.cutOff = since
 		r.add(f, Event{Time: since, Kind: Cluster, What: "reaches no quorum, and cannot tell whether clients do"})
-	case r.isCutOff && served == states.Yes:
-		r.isCutOff = false
+	case !r.cutOff.IsZero() && served == states.Yes:
+		r.cutOff = time.Time{}
 		r.add(f, Event{Kind: Cluster, What: "reaches a quorum again"})
 	case r.unserved && f.Local().Serves() && served == states.Yes && isReachable(f, d):
 		if r.unserved = false; d.To == states.LeadingHousekeeping {

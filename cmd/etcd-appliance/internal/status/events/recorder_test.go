@@ -96,6 +96,19 @@ func TestRecorder_TellsWhenTotalLossWasFound(t *testing.T) {
 	}
 }
 
+func TestRecorder_TellsWhenAbandonedMembersFellSilent(t *testing.T) {
+	r := Recorder{started: true}
+	f := states.Observation{Now: time.Unix(100, 0), Disk: states.Disk{Joined: true}, Service: states.Service{Unserved: time.Unix(60, 0)}}
+	d := states.Decision{From: states.Running, To: states.Running}
+	r.Turned(&f, &d)
+	f.Now = f.Now.Add(time.Hour)
+	f.Service, f.Disk, f.Archive = states.Service{}, states.Disk{Restored: true, Token: "t"}, states.Archive{Restored: 42}
+	list := r.Turned(&f, &d)
+	if !slices.ContainsFunc(list, func(e Event) bool { return strings.Contains(e.Why, "since 1970-01-01 00:01:00 UTC") }) {
+		t.Errorf("no event has the start of the outage: %+v", list)
+	}
+}
+
 func TestRecorder_ClaimsAnOutageOnlyForTheTimeInWhichItIsProven(t *testing.T) {
 	const cutOff = "01:00 reaches no quorum, and cannot tell whether clients do\n"
 	for name, c := range map[string]struct {
