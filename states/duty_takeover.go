@@ -80,5 +80,5 @@ func (t *turn) hasLapsed(lease DaemonLease) bool {
 // canLease reports whether a running daemon of a member would have a lease. A full database grants
 // none, and a daemon takes none beside a server that cannot move the leadership.
 func (t *turn) canLease(m *Member) bool {
-	return !t.leaseOf(m).NeverSeen || t.Local().Alarm == "" && movesLeaderFrom.Less(t.Process.Minor)
+	return !t.leaseOf(m).NeverSeen || (t.Local().Alarm == "" && movesLeaderFrom.Less(t.Process.Minor))
 }

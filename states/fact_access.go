@@ -27,7 +27,7 @@ func (o *Observation) ProbesArchive() bool {
 	a := &o.Archive
 	if o.Local().leads() {
 		// An election restarts the writer, which takes as long as its last request hangs.
-		return !a.Started.IsZero() && a.behind(o.Now) > a.Interval+probeAfter || o.ArchiveAccess.Works == No
+		return (!a.Started.IsZero() && a.behind(o.Now) > a.Interval+probeAfter) || o.ArchiveAccess.Works == No
 	}
 	return a.Configured && o.leaderIsCutOff()
 }

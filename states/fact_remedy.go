@@ -96,7 +96,7 @@ func (r Remedy) instruction(there string) string {
 // RestoresArchive reports whether an action gives up the data of all members. An action of a later
 // release may do so.
 func (a Action) RestoresArchive() bool {
-	return a == RestoreLatest || a == RestoreBackup || a == AbandonAll || a != "" && instructions[a] == ""
+	return a == RestoreLatest || a == RestoreBackup || a == AbandonAll || (a != "" && instructions[a] == "")
 }
 
 // ReplacesCluster reports whether an action can start a new cluster in place of the present one.

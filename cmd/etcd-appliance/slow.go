@@ -61,7 +61,7 @@ Run it while the cluster is slow. It changes nothing.`,
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if host.Name != "" { // etcd's metrics begin anew with each restart
+		if host.Name != "" { // a restart resets etcd's metrics, so only the daemon remembers a lack of memory
 			host.Memory = hostmemory.Read()
 			if own, err := c.Daemon(ctx); err == nil && own.Member.OutOfMemory != nil && time.Since(*own.Member.OutOfMemory) < 5*time.Minute {
 				host.OutOfMemory = *own.Member.OutOfMemory

@@ -22,18 +22,19 @@ const (
 
 // catchUpEntries returns how many entries fit into the memory that they may take.
 func catchUpEntries(dataDir string, memory int64) int {
-	wanted := min(catchUpMax, max(catchUpMin, min(catchUpMemory, memory/16)/entrySize(dataDir)))
-	return fittingEntries(int(wanted), dataDir, memory)
+	size := entrySize(dataDir)
+	wanted := min(catchUpMax, max(catchUpMin, min(catchUpMemory, memory/16)/size))
+	return fittingEntries(int(wanted), size, memory)
 }
 
 // fittingEntries lowers a number of entries that would take more than an eighth of the memory. A server
 // keeps them there, and at its start it reads all entries since its last snapshot. So one that large
 // values have filled does not fill again.
-func fittingEntries(wanted int, dataDir string, memory int64) int {
+func fittingEntries(wanted int, size, memory int64) int {
 	if memory == 0 {
 		return wanted
 	}
-	return min(wanted, int(max(100, memory/8/entrySize(dataDir))))
+	return min(wanted, int(max(100, memory/8/size)))
 }
 
 // entrySize returns the largest mean size of the entries in a file of the write-ahead log. The names of

@@ -140,7 +140,7 @@ func featureGates(o *Options, s *states.StartEtcd) string {
 func catchUp(o *Options) string { return strconv.Itoa(catchUpEntries(o.DataDir, o.memory)) }
 
 func snapshotCount(o *Options) string {
-	return strconv.Itoa(fittingEntries(o.SnapshotCount, o.DataDir, o.memory))
+	return strconv.Itoa(fittingEntries(o.SnapshotCount, entrySize(o.DataDir), o.memory))
 }
 
 func valueIf(when bool, value string) string {

@@ -42,7 +42,10 @@ type memorySample struct {
 
 func sampleMemory(pid int, now time.Time) memorySample {
 	s := memorySample{at: now, host: hostmemory.Read()}
-	if p, err := procfs.NewProc(pid); err == nil && s.host.IsShort() {
+	if !s.host.IsShort() {
+		return s
+	}
+	if p, err := procfs.NewProc(pid); err == nil {
 		stat, _ := p.Stat() // a process that has ended uses nothing
 		status, _ := p.NewStatus()
 		s.used, s.faults = int64(status.RssAnon), stat.MajFlt //nolint:gosec // far below 2^63
@@ -122,8 +125,8 @@ func (s *Supervisor) Kill() error {
 // ranOutOfMemory reports whether a lack of memory has ended a server. The kernel's count is that of
 // all processes, so it only explains a SIGKILL that the daemon has not sent.
 func (l *live) ranOutOfMemory(e end, out output) bool {
-	mayBeKernel := !l.killed && (e.signal == unix.SIGKILL || !e.known && out.fatal == "")
-	return l.starved || noMemory().MatchString(out.fatal) || mayBeKernel && hostmemory.Read().Kills > l.kills
+	mayBeKernel := !l.killed && (e.signal == unix.SIGKILL || (!e.known && out.fatal == ""))
+	return l.starved || noMemory().MatchString(out.fatal) || (mayBeKernel && hostmemory.Read().Kills > l.kills)
 }
 
 // noMemory is how Go's runtime ends a program if the kernel refuses it memory (runtime/mem_linux.go).

@@ -50,7 +50,7 @@ type Options struct {
 	Now  func() time.Time // time.Now when nil
 
 	kept     []string       // what the operator had set when etcd last served, if it does not start with what is set now
-	memory   int64          // of the machine, in bytes; 0 if it is not known
+	memory   int64          // the machine's memory in bytes; 0 if unknown
 	retrying bool           // the last start has failed
 	version  states.Version // of the server that is started, if its flags depend on the patch
 }
@@ -133,7 +133,7 @@ type live struct {
 	killed   bool        // after the grace period
 	stopping bool        // it was asked to stop
 	kill     *time.Timer // while it is stopping, or must stop by itself
-	starved  bool        // it was killed because it thrashed
+	starved  bool        // the daemon has killed the server for thrashing
 	kills    int64       // see [hostmemory.Memory.Kills]; when it started
 	ended    chan struct{}
 }

@@ -63,7 +63,7 @@ func (c *Checker) addFailure(f *plan.Fault) {
 	if how.Lasts > 0 {
 		end += time.Duration(f.For)
 	}
-	e.hangsUnseen = e.hangsUnseen || how.Harm == guarantee.Hung && e.endsAt > now && c.rebootedAt > e.lastAt
+	e.hangsUnseen = e.hangsUnseen || (how.Harm == guarantee.Hung && e.endsAt > now && c.rebootedAt > e.lastAt)
 	e.rows, e.endsAt, e.lastAt = append(e.rows, row), max(e.endsAt, end), now
 	e.stallsDisk = e.stallsDisk || f.Kind == "disk stalls"
 	if e.struck == nil {

@@ -15,13 +15,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/web"
-
 	"github.com/rs/zerolog"
 
 	"github.com/etcd-appliance/etcd-appliance/agent"
 	"github.com/etcd-appliance/etcd-appliance/agent/daemon"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/web"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"

@@ -64,7 +64,8 @@ func (s *Snapshot) problems(own *Survey, now time.Time) (list []states.Report) {
 	judgesMembers := s.Decision.To == states.LeadingHousekeeping && now.Sub(s.grown) >= replaceTime
 	isWhole := s.healthyVoters() >= s.Facts.Group.Desired
 	for _, p := range own.found {
-		if isLeftOut := p.ofApplication || alive && (p.ofMembers && !judgesMembers || p.isExpected && isWhole); !isLeftOut {
+		isNormal := (p.ofMembers && !judgesMembers) || (p.isExpected && isWhole)
+		if isLeftOut := p.ofApplication || (alive && isNormal); !isLeftOut {
 			list = append(list, p.Report)
 		}
 	}

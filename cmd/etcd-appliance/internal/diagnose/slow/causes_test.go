@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
-
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 

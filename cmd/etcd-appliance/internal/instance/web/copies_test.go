@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 

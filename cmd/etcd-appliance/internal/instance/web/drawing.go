@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 

@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 

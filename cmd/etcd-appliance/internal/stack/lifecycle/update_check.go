@@ -304,5 +304,6 @@ func (u *update) makesRoom() bool {
 	lacksQuota := here.Member.Alarm == "NOSPACE" || !data.FitsQuota(oldQuota)
 	lacksDisk := here.Disk != nil && here.Disk.Free < here.Disk.Size/3
 	lacksMemory := slices.ContainsFunc(u.seen.Statuses(), func(s *status.Status) bool { return s.Member.OutOfMemory != nil })
-	return here.Members.Known.Is == states.Yes && (lacksQuota && quota > oldQuota || lacksDisk && volume > oldVolume || lacksMemory && u.changed(paramInstanceType))
+	helps := (lacksQuota && quota > oldQuota) || (lacksDisk && volume > oldVolume) || (lacksMemory && u.changed(paramInstanceType))
+	return here.Members.Known.Is == states.Yes && helps
 }

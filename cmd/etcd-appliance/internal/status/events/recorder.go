@@ -112,7 +112,7 @@ func kindOf(c states.Command, f *states.Observation, d *states.Decision) (kind K
 
 func codeOf(c states.Command) Code {
 	hook, isHook := c.(states.CompleteHook)
-	if _, isAbandoned := c.(states.AbandonLaunch); isAbandoned || isHook && hook.Abandon {
+	if _, isAbandoned := c.(states.AbandonLaunch); isAbandoned || (isHook && hook.Abandon) {
 		return LaunchFailed
 	}
 	return ""
