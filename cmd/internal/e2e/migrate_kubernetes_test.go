@@ -171,7 +171,7 @@ func (p *controlPlane) reviewFirstFolder() {
 	listed := regexp.MustCompile(`(\w+) +archive +may have writes`)
 	p.await(kept+"list", 0, listed.String())
 	folder := listed.FindStringSubmatch(p.run(kept+"list", 0, listed.String()))[1]
-	p.run(kept+"diff --spool-dir . "+folder, 0, `^(/registry/leases/.*\n)?renewed  "1"  \(cluster: "2".*\n.*has compacted revision`)
+	p.run(kept+"diff --spool-dir . "+folder, 0, `^(waiting for .*\n)*(/registry/leases/.*\n)?renewed  "1"  \(cluster: "2".*\n.*has compacted revision`)
 	p.run(kept+"delete "+folder, 0, "Cleared the report")
 }
 
@@ -184,6 +184,10 @@ func (p *controlPlane) joinAndFinish(finish, leave string) {
 		return err
 	})
 	p.launchJoining()
+	p.awaitInService()
+	// The old members have compacted the changes that no group has archived.
+	p.await("etcd-appliance archive verify --stack releaseetcd", 1, "the archive lacks the changes of revisions")
+	p.run("etcd-appliance archive accept --stack releaseetcd", 0, "")
 	p.awaitJoined()
 	p.reviewFirstFolder()
 	p.await(fmt.Sprint("etcdctl get any --rev ", p.ledger.newest()), 1, "has been compacted") // by the group, which leads
