@@ -1,6 +1,7 @@
 package machine_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -50,7 +51,7 @@ type fact struct {
 type expected struct {
 	titles  string // a pattern for one of them
 	isCalm  bool   // nothing goes wrong
-	lasting string // a pattern for the reports that are still true when the cluster is whole
+	lasting string // a pattern for what is still true when the cluster is whole: a report, or a cause without one
 }
 
 // sampled runs status throughout a step, and then compares each output with the rig's facts. A wrong
@@ -210,7 +211,7 @@ func (s *sample) liesAboutMembers(facts []fact, want expected) (lies []string) {
 	// "No leader" is only a warning, but says that clients cannot write.
 	lie(!isBad && s.Verdict.Title != "No leader", func(f fact) bool { return len(f.serving()) == 0 }, "no client is served")
 	lie(s.Healthy, func(f fact) bool { return len(f.serving()) != 3 }, "the cluster is not whole")
-	lasts := want.lasting != "" && regexp.MustCompile(want.lasting).MatchString(s.Verdict.Report)
+	lasts := want.lasting != "" && regexp.MustCompile(want.lasting).MatchString(cmp.Or(s.Verdict.Report, s.Verdict.Cause))
 	lie(!s.Healthy && !lasts, func(f fact) bool {
 		return !f.isUpdating() && f.Settled(3) == nil &&
 			!slices.ContainsFunc(f.Instances, func(i clusterview.Instance) bool { return i.Lifecycle != "" && i.Lifecycle != "InService" })
