@@ -4,10 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Archive is what the daemon learns from the cluster's archive. All methods but NewestMark return
+// Archive is what the daemon learns from the cluster's archive. Methods without a context return
 // immediately.
 type Archive interface {
 	// Earlier returns the data of earlier clusters that was last found.
@@ -24,7 +25,10 @@ type Archive interface {
 	Verification(cluster uint64) states.Verification
 	// StartVerification starts one, unless one runs. The endpoint is the local server's client URL.
 	StartVerification(cluster uint64, endpoint string)
-	// RecordVolumes and RecordReboot retry until the record is stored.
+	// Removals returns the records of removed access.
+	Removals(ctx context.Context) (grants.Records, error)
+	// These retry until the records are stored.
+	RecordRemovals(removals grants.Records)
 	RecordVolumes(c states.RecordVolumes)
 	RecordReboot(instance string, at time.Time)
 }

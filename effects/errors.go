@@ -29,7 +29,7 @@ var (
 	// ErrNotInSync means that the learner lags too far behind to be promoted.
 	ErrNotInSync = errors.New("the learner is not in sync with the leader")
 	// ErrUser means that etcd requires a user, since its authentication is on.
-	ErrUser = errors.New("authentication is on, and this daemon has no user: turn it off with etcdctl auth disable, or give the daemon a client certificate whose common name is root")
+	ErrUser = errors.New("authentication is on, and this needs the user root: use a client certificate with that common name")
 	// ErrNotLeader means that the server is not the leader.
 	ErrNotLeader = errors.New("not the leader")
 	// ErrChanged means that a compare-and-set found another value than expected.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -14,6 +15,7 @@ func TestExecute_HandlesEveryCommandInItsLane(t *testing.T) {
 	for _, c := range states.Commands() {
 		r := newRig(t, nil)
 		r.know()
+		r.access.state = &grants.State{}
 		var err error
 		if c.Lane() == states.LaneProcess {
 			err = r.executeLocal(c)

@@ -22,8 +22,8 @@ type lane struct {
 // lanePause is how long a lane pauses after a failure; each further failure doubles it, up to lanePauseMax. etcd refuses membership changes for
 // 5 s after any connection was made, so it is asked again soon; AWS limits the rate of requests.
 var (
-	lanePause    = [states.Lanes]time.Duration{states.LaneCluster: 100 * time.Millisecond, states.LaneAWS: 500 * time.Millisecond, states.LaneGroup: 500 * time.Millisecond, states.LaneIngress: 500 * time.Millisecond}
-	lanePauseMax = [states.Lanes]time.Duration{states.LaneCluster: 400 * time.Millisecond, states.LaneAWS: maxPause, states.LaneGroup: maxPause, states.LaneIngress: maxPause}
+	lanePause    = [states.Lanes]time.Duration{states.LaneCluster: 100 * time.Millisecond, states.LaneAWS: 500 * time.Millisecond, states.LaneGroup: 500 * time.Millisecond, states.LaneIngress: 500 * time.Millisecond, states.LaneAccess: 500 * time.Millisecond}
+	lanePauseMax = [states.Lanes]time.Duration{states.LaneCluster: 400 * time.Millisecond, states.LaneAWS: maxPause, states.LaneGroup: maxPause, states.LaneIngress: maxPause, states.LaneAccess: 4 * time.Second}
 )
 
 // open reports whether a lane accepts commands: none is under way, and the source that its last ones changed has been read since. So a decision
@@ -58,7 +58,7 @@ func (e *Effects) repeats(l states.Lane, batch []states.Command) bool {
 
 // commandTimeout bounds the commands that a lane takes in one turn. It is longer than etcd's own limit for a membership change (5 s, and 2
 // election timeouts), after which etcd knows no more about the outcome than the caller does.
-var commandTimeout = [states.Lanes]time.Duration{states.LaneCluster: 8 * time.Second, states.LaneAWS: 15 * time.Second, states.LaneGroup: 10 * time.Second, states.LaneIngress: 10 * time.Second}
+var commandTimeout = [states.Lanes]time.Duration{states.LaneCluster: 8 * time.Second, states.LaneAWS: 15 * time.Second, states.LaneGroup: 10 * time.Second, states.LaneIngress: 10 * time.Second, states.LaneAccess: 30 * time.Second}
 
 // Execute starts the commands of one decision. Those of the process lane are done before it returns: they are local and short, and must not
 // wait for anything.
@@ -120,7 +120,7 @@ func (e *Effects) start(l states.Lane, batch []states.Command) {
 				if deliver != nil {
 					deliver()
 				}
-				e.note(states.CommandFailing, kind(batch[i]), err, l == states.LaneCluster && fromEtcd(err))
+				e.note(states.CommandFailing, kind(batch[i]), err, (l == states.LaneCluster || l == states.LaneAccess) && fromEtcd(err))
 			})
 			if err != nil {
 				break
@@ -170,6 +170,8 @@ func (e *Effects) changedBy(l states.Lane) []*source {
 		return []*source{&e.group}
 	case states.LaneIngress:
 		return []*source{&e.ingress}
+	case states.LaneAccess:
+		return []*source{&e.users}
 	default:
 		return nil
 	}

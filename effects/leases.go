@@ -8,8 +8,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Leases is the part of etcd's client API with which daemons show that they run. A lease without keys
-// changes no revision, and its renewal is no raft entry, so an idle cluster stays idle.
+// Leases is the part of etcd's client API with which daemons show that they run. A renewal
+// changes no revision, and is no raft entry, so an idle cluster stays idle.
 type Leases interface {
 	// Renew renews a lease, or grants it.
 	Renew(ctx context.Context, endpoint string, id int64, ttl time.Duration) error

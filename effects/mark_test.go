@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -69,6 +70,10 @@ func (markedArchive) Verification(uint64) states.Verification { return states.Ve
 func (markedArchive) RecordVolumes(states.RecordVolumes)      {}
 func (markedArchive) RecordReboot(string, time.Time)          {}
 func (markedArchive) StartVerification(uint64, string)        {}
+
+func (markedArchive) RecordRemovals(grants.Records) {}
+
+func (markedArchive) Removals(context.Context) (grants.Records, error) { return nil, nil }
 
 func (markedArchive) StartMatch(uint64, func(context.Context, int64) ([]states.MemberData, error)) {}
 

@@ -35,6 +35,8 @@ type EtcdMetrics struct {
 	Applied      float64           // changes
 	Slow         float64           // those of them that took more than 0.1 s
 	Reads        float64           // requests for keys
+	DeniedReads  float64           // those of them that lacked a permission
+	PutBytes     float64           // keys and values that were written
 	ClientReads  float64           // the same, less those of the daemons
 	Requests     float64           // all others for keys and leases
 	Streams      float64           // open now, of watches and lease renewals
@@ -138,7 +140,11 @@ func (e *Effects) askMetrics() task {
 			if failed[0] == nil && !seen[0].Compacted.IsZero() { // else the last known time remains true
 				e.compacted = compaction{ids[0], seen[0].Compacted}
 			}
-			e.facts.AuthRevision = seen[0].AuthRevision
+			e.access.counted = seen[0].AuthRevision
+			if failed[0] == nil {
+				e.access.isDenied = e.access.isDenied || (len(e.looks[ids[0]]) > 1 && seen[0].DeniedReads > e.access.denials)
+				e.access.denials, e.usage.putBytes = seen[0].DeniedReads, seen[0].PutBytes
+			}
 			e.facts.Speeds = speeds
 		}, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -251,6 +252,8 @@ func (s *stubDisk) IsForced() bool {
 
 // stubV3 is a cluster without leases.
 type stubV3 struct {
+	Users // nil: these tests hold no anchor
+	Meter
 	connectErr error
 	metrics    func(endpoint string) (EtcdMetrics, error) // nil: they are zero
 }
@@ -258,6 +261,10 @@ type stubV3 struct {
 func (*stubV3) Renew(context.Context, string, int64, time.Duration) error { return nil }
 func (*stubV3) RaiseCorrupt(context.Context, []string) error              { return nil }
 func (s *stubV3) Connect(context.Context, string) error                   { return s.connectErr }
+
+func (*stubV3) PutLeased(context.Context, string, string, string, int64) error { return nil }
+func (*stubV3) Grants(context.Context, []string) (*grants.State, error)        { return &grants.State{}, nil }
+func (*stubV3) Apply(context.Context, []string, ...grants.Change) error        { return nil }
 
 func (*stubV3) Age(context.Context, string, int64) (time.Duration, bool, error) { return 0, false, nil }
 
@@ -295,3 +302,8 @@ func (idleReviewer) CheckLosses(states.CheckLosses)     {}
 func (idleReviewer) NoteEarlier(states.NoteEarlierData) {}
 
 func readCloser(text string) io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }
+
+func (*stubProcess) ResetClients([]string) error    { return nil }
+func (*stubProcess) Clients() []string              { return nil }
+func (*stubDisk) RecordEpoch(states.Epoch) error    { return nil }
+func (*stubDisk) HandledEpoch() (none states.Epoch) { return none }

@@ -30,7 +30,11 @@ func (t *turn) compact(v *verdict) {
 	}
 	isWriting := a.Running && a.Error == "" // a new leader's writer can need minutes for its backlog
 	isAboutFull := full || used >= quotaLast || (used >= quotaSpent && !isWriting)
-	if used >= quotaReported && (full || t.Now.Sub(t.Upkeep.CompactedAt) >= compactPause) {
+	pause := compactPause
+	if used >= quotaShort { // only a compaction shows whether the live data is that large
+		pause = 2 * freeingTime
+	}
+	if used >= quotaReported && (full || t.Now.Sub(t.Upkeep.CompactedAt) >= pause) {
 		c = Compact{Revision: archived, Why: fmt.Sprintf("they are archived, and the database uses %d %% of its quota", used)}
 		switch {
 		case !a.Configured:

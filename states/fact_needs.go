@@ -13,6 +13,8 @@ type Needs struct {
 	Ingress time.Duration // the security group
 	Holders time.Duration // the status ports of the other instances
 	Mark    time.Duration // S3: the newest mark of the archive
+	Sizes   time.Duration // etcd: the sizes of all applications, and not only of those with a limit
+	Writes  time.Duration // etcd: a sample of the applications' writes
 	Wide    bool          // of etcd: the health of every member, not only of the local one
 	Catch   bool          // of the peers: wait a second for a server to listen; no rule sets it
 }

@@ -29,7 +29,7 @@ type Observation struct {
 	Service       Service        // which members serve clients
 	Shedding      bool           // the clients of the local server are being shed
 	Speeds        []Speed        // of the member of this instance, and on the leader of all that are healthy
-	AuthRevision  uint64         // of the local server, which counts the changes of users and roles; 0: unknown
+	Access        Access         // the users and roles of the local server
 	Enforced      uint64         // the cluster whose authentication this daemon has enabled
 	DaemonLeases  DaemonLeases   // which members have a daemon
 	Join          Join           // this instance's attempt to join

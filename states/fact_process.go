@@ -36,6 +36,7 @@ type Process struct {
 	Clients  string // the URLs at which it listens for clients, from its command line; empty if not known
 	Refused  string // why etcd does not start with the settings of the operator, in its own words
 	Rejected Rejection
+	Denied   *[]Denial // of the last minutes, by user. A pointer keeps the facts comparable
 	// Thrashing is since when the running server has used up the memory, and keeps waiting for pages
 	// that the kernel has dropped. It is zero otherwise.
 	Thrashing time.Time

@@ -21,6 +21,7 @@ const (
 	Investigate   Action = "investigate"
 	FreeSpace     Action = "free_space"
 	FindClient    Action = "find_client"
+	LimitApp      Action = "limit_application"
 	StartMembers  Action = "start_members"
 	CheckOthers   Action = "check_others"
 	Recover       Action = "recover"
@@ -51,6 +52,7 @@ var instructions = map[Action]string{
 	Investigate:   "Read the log: `etcd-appliance logs INSTANCE --level warn`.",
 	FreeSpace:     "Free space, or raise the limit.",
 	FindClient:    "Find the client with `etcd-appliance slow THERE`, and stop it. If its requests are as intended, use an instance type with more memory.",
+	LimitApp:      "See what each application stores and writes with `etcd-appliance apps`. Stop the one that grows, or change its limit with admit --max-size.",
 	StartMembers:  "Start the other members, and do not terminate an instance.",
 	CheckOthers:   "Check the other instances with `etcd-appliance status`. Only if no member serves, run `etcd-appliance recover`.",
 	Recover:       "Bring the other members back if you can. If they are lost, run `etcd-appliance recover THERE`.",
@@ -135,6 +137,8 @@ var actions = map[Code][]Action{
 	EtcdNotInstalled:     {Correct},
 	FilesMissing:         {Correct},
 	ForeignData:          {StartMembers, Recover},
+	ApplicationStopped:   {LimitApp},
+	DatabaseFilling:      {LimitApp},
 	GroupFailing:         {Correct},
 	GroupSuspended:       {Correct},
 	HookFailing:          {Correct},

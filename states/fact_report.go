@@ -20,6 +20,7 @@ type Code string
 
 // The codes of reports that the decisions make.
 const (
+	ApplicationStopped  Code = "application_stopped"
 	ArchiveBehind       Code = "archive_behind"
 	ArchiveDamaged      Code = "archive_damaged"
 	ArchiveGap          Code = "archive_gap"
@@ -29,6 +30,7 @@ const (
 	ClaimConflict       Code = "claim_conflict"
 	ClusterNotFormed    Code = "cluster_not_formed"
 	DatabaseCorrupt     Code = "database_corrupt"
+	DatabaseFilling     Code = "database_filling"
 	DatabaseFull        Code = "database_full"
 	DatabaseNearlyFull  Code = "database_nearly_full"
 	DataKept            Code = "data_kept"
@@ -112,7 +114,7 @@ func Unreachable(instance string) Report {
 // Codes returns all codes, sorted.
 func Codes() []Code {
 	return []Code{
-		ArchiveBehind, ArchiveDamaged, ArchiveGap, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DaemonSilent, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
+		ApplicationStopped, ArchiveBehind, ArchiveDamaged, ArchiveGap, ArchiveUnverified, AuthorityFailing, BootstrapBlocked, BootstrapStuck, ClaimConflict, ClusterNotFormed, CommandFailing, DaemonSilent, DataKept, DataLost, DataSwapped, DataUnreadable, DatabaseCorrupt, DatabaseFilling, DatabaseFull, DatabaseNearlyFull, DecisionFailed,
 		DiskNotWritable, DiskSlow, EtcdAlarm, EtcdByHand, EtcdCrashLoop, EtcdFailing, EtcdNotInstalled, FilesMissing, ForeignData, GroupFailing, GroupSuspended, HookFailing, HookMissing, InstanceUnreachable, InstanceWarned,
 		JoinBlocked, JoinSlow, LaunchFailing, MemberIsolated, MemberSurplus, MemberUnhealthy, MemberUnknown, MemoryExhausted, MetadataFailing, PeersFailing, QuorumLost, RegionUnreachable, RemovalBlocked, RemovalNotConfirmed,
 		RestartBlocked, RestoreFailed, SecurityGroupFailing, SettingsRefused, TagInvalid, TerminationUnsafe, AllLost, TwoClusters, UpgradeBlocked, UpgradeFailed, UpgradeLockHeld, UpgradeSlow,
@@ -141,7 +143,7 @@ func compareReports(a, b Report) int {
 // say "this instance", so a reader needs to know their source.
 func (c Code) IsOfCluster() bool {
 	return slices.Contains([]Code{
-		AllLost, ArchiveBehind, ArchiveDamaged, ArchiveGap, DaemonSilent, DatabaseFull, DatabaseNearlyFull, DataKept, DiskSlow, EtcdAlarm, GroupSuspended, HookMissing,
+		AllLost, ApplicationStopped, ArchiveBehind, ArchiveDamaged, ArchiveGap, DaemonSilent, DatabaseFilling, DatabaseFull, DatabaseNearlyFull, DataKept, DiskSlow, EtcdAlarm, GroupSuspended, HookMissing,
 		InstanceUnreachable, LaunchFailing, MemberSurplus, MemberUnhealthy, MemberUnknown, MemoryExhausted, RegionUnreachable, TagInvalid, TwoClusters, VotersShareZone,
 		WarmPoolReuse, WritesMissing,
 	}, c)

@@ -181,6 +181,8 @@ func describeNeeds(n Needs) string {
 	add("cluster", n.Cluster)
 	add("holders", n.Holders)
 	add("mark", n.Mark)
+	add("sizes", n.Sizes)
+	add("writes", n.Writes)
 	if n.Wide {
 		parts = append(parts, "wide")
 	}

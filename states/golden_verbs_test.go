@@ -63,6 +63,8 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"local":          (*goldenCase).local,          // local unknown | silent | restored | i-a leader i-b for 20s uses 80 revision 9 storage 3.7 downgrade 3.6 learner | i-a leaderless
 	"probes":         (*goldenCase).probes,         // probes serves | leaderless: i-b serves, i-c fails | stuck: i-b (it is silent) | alone: i-b
 	"shedding":       (*goldenCase).shedding,       // shedding yes | no
+	"users":          (*goldenCase).users,          // users on 5 handled on 3 harmless 3 5 receipts i-a i-b repair shared unarchived (read now) | users off handled none
+	"application":    (*goldenCase).application,    // application shop size 30 limit 20 written 5 stopped (in MiB)
 	"propagation":    (*goldenCase).propagation,    // propagation 60s (of a change in Route53)
 	"lock":           (*goldenCase).lock,           // lock unknown | free | i-b 3.6 to 3.7 (the upgrade lock) | i-b 3.6 to 3.6.17 | i-b 3.7 to 3.7 certified | foreign (a value of somebody else)
 	"migration":      (*goldenCase).migration,      // migration joined h-h | migration none | migration compacts (--compact-after=5s)

@@ -16,6 +16,7 @@ type memory struct {
 	revisions revisionSample
 
 	nearlyFull, tooFull crowding // at quotaReported and at quotaShort
+	growth              growth
 
 	unjoinable   streak // a launching hook holds an instance that cannot become a voter
 	groupEnding  streak // a terminating hook holds an instance whose cluster ends with the group
@@ -23,6 +24,7 @@ type memory struct {
 	followerFull streak // a follower could defragment its full database, and does not
 	zoneShared   streak // one availability zone has too many voters, and no instance comes or goes
 	clientsStuck streak // the clients of this member may be better off elsewhere
+	formed       streak // the cluster is not waiting for its first authentication
 
 	departure  departure
 	withdrawal withdrawal

@@ -40,6 +40,8 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 		return unless(s == LeadingHousekeeping && o.Archive.Running && c.Cluster == o.Cluster.ID, "it does not archive that cluster")
 	case RecordVolumes:
 		return unless(o.Archive.Configured && c.Cluster == o.Disk.Cluster && c.Instance == o.Self.ID, "no archive, or not this instance's data")
+	case EndWatches, ConfirmEpoch, AnchorLocks, RecordCertificates, RepairAccess, LimitApplication, ArchiveRemovals:
+		return refusedAccess(o, s, c)
 	case RecordJoined:
 		return unless(isVoter(o) || s == Leaving && o.Disk.Joined && o.Cluster.Known == Yes, "not a voter")
 	case StartArchive:

@@ -123,7 +123,27 @@ func (r *generator) observation(now time.Time) Observation {
 		o.Mark = later.mark(now)
 		later.end(&o)
 	}
+	if last := (generator{data: r.data[len(r.data)*3/4:], healthy: r.healthy}); last.n(4) == 3 {
+		o.Access = last.access(now)
+	}
 	return o
+}
+
+// access has users that were read, in any relation to the disk, the archive and the limits.
+func (r *generator) access(now time.Time) Access {
+	epoch := func() Epoch {
+		return pick(r, Epoch{}, Epoch{IsEnforced: No}, Epoch{Yes, 1}, Epoch{Yes, 2}, Epoch{Yes, 3})
+	}
+	a := Access{Cluster: pick[uint64](r, 7, 7, 7, 8), Revision: 9, At: r.ago(now).Add(time.Nanosecond), Since: now.Add(-pick(r, time.Minute, time.Second))}
+	if a.Epoch = epoch(); a.Epoch.IsEnforced == Unknown {
+		a.Epoch = Epoch{Yes, 3}
+	}
+	a.Handled, a.HarmlessFrom, a.HarmlessUntil = pick(r, a.Epoch, epoch()), int64(r.n(4)), int64(r.n(4))
+	a.Receipts = []Receipt{{Member: 10, Epoch: pick(r, a.Epoch, epoch()), InRole: r.n(4) == 3}}
+	a.NeedsRepair, a.SharesUsers, a.AnchorsLocks = r.yes(), r.yes(), r.yes()
+	a.Unarchived, a.Unrecorded, a.Outdated = r.n(2), r.n(2), r.n(2)
+	a.Applications = []Application{{Name: "shop", MaxSize: pick[int64](r, 0, 100), IsStopped: r.yes(), Size: pick[int64](r, 0, 95, 101), SizeAt: pick(r, time.Time{}, now)}}
+	return a
 }
 
 // end makes a stopped server an old one that has exited in order, and a claim a restore's claim.

@@ -256,13 +256,13 @@ func (t *turn) reportDatabase(v *verdict) {
 		}
 		v.report(DatabaseFull, fmt.Sprintf("%s; the external member %s has reached its quota: %s", isFull, t.Cluster.Members[old].Name, advice))
 	case full && tooFull:
-		v.report(DatabaseFull, fmt.Sprintf("%s; the data takes %d %% of the quota: delete keys, or raise the quota", isFull, most))
+		v.report(DatabaseFull, fmt.Sprintf("%s; the data takes %d %% of the quota: delete keys, or raise the quota", isFull, most)+t.nameLargest(v))
 	case full && most >= quotaShort:
 		v.report(DatabaseFull, isFull+" until its history is compacted")
 	case full:
 		v.report(DatabaseFull, isFull+" until every member has defragmented it")
 	case nearlyFull:
-		v.report(DatabaseNearlyFull, fmt.Sprintf("the data takes %d %% of the database's quota: delete keys, or raise the quota; at 100 %% clients cannot write", most))
+		v.report(DatabaseNearlyFull, fmt.Sprintf("the data takes %d %% of the database's quota: delete keys, or raise the quota; at 100 %% clients cannot write", most)+t.nameLargest(v))
 	case most >= quotaReported && a.Running && a.behind(t.Now) > archiveDelay:
 		v.report(DatabaseNearlyFull, fmt.Sprintf("the database takes %d %% of its quota, and keeps the history that is not archived yet: repair the archive, or raise the quota", most))
 	}
@@ -348,4 +348,18 @@ func (t *turn) reportSlowDisks(v *verdict) {
 			v.report(DiskSlow, fmt.Sprintf("the disk of %s is much slower than that of another member", m.Key()))
 		}
 	}
+}
+
+// nameLargest returns the end of a report of too much data.
+func (t *turn) nameLargest(v *verdict) string {
+	atMost(&v.needs.Sizes, time.Minute)
+	if slices.ContainsFunc(t.Access.Applications, func(a Application) bool { return a.SizeAt.IsZero() }) {
+		return ""
+	}
+	// The keys outside all grants are not measured, so the application must have a large part of the whole.
+	isLarge := func(a Application) bool { return 4*a.Size >= t.Local().Database.InUse }
+	if !slices.ContainsFunc(t.Access.Applications, isLarge) {
+		return ""
+	}
+	return "; " + t.largest(func(a Application) int64 { return a.Size }) + " has the most data"
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
@@ -29,7 +30,9 @@ func (c *benchCluster) admit(ctx context.Context, member string) (err error) {
 	endpoints := []string{member}
 	state, err := etcd.Grants(ctx, endpoints)
 	if err == nil {
-		err = etcd.Apply(ctx, endpoints, state.Grant(benchUser, []grants.Permission{grants.ToPrefix(benchPrefix, true)})...)
+		plan := state.Plan(time.Now())
+		plan.Grant(benchUser, []grants.Permission{grants.ToPrefix(benchPrefix, true)})
+		err = etcd.Apply(ctx, endpoints, plan.Changes()...)
 	}
 	if err == nil && !state.IsEnforced {
 		err = etcd.EnableAuth(ctx, endpoints)

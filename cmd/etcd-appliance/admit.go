@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
@@ -19,12 +22,15 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
+	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
 )
 
 // admitFlags are the flags of admit.
 type admitFlags struct {
 	access.Application
-	days int
+	days    int
+	roles   []string
+	maxSize string
 
 	user        string // in etcd
 	isConfirmed bool   // a plan was shown, and confirmed
@@ -44,31 +50,31 @@ With --role, the application gets its certificates from the cluster, using its
 own IAM role. The role needs no permissions. The command prints one step to run
 on the application's machine, which also sets up automatic renewal.
 
-Without --role, the command writes a certificate, its private key and the CA
-certificate to --dir. You must copy them to the application, and renew the
+Without --role, a new application gets a certificate, its private key and the CA
+certificate in --dir. You must copy them to the application, and renew the
 certificate with the cert command.
 
-The prefixes are the whole grant: any earlier prefix that you leave out is
-taken away. Without any, the grant stays. The command prompts before it takes
-access away, and before it grants keys of another application. To remove an
-application, use dismiss.
+Repeating the command changes only what it names. The prefixes are the whole
+grant, and the roles are all roles: if you name any, those that you leave out
+are taken away. The command prompts before it takes access away, and before it
+grants keys of another application. To remove an application, use dismiss.
+
+With --max-size, the application cannot write, delete or renew its leases while
+its keys and values are larger. The other applications keep writing.
 
 A new cluster enforces the prefixes. In one without authentication, any
 certificate grants access to all keys. --enforce enables authentication for the
 whole cluster, after it has shown which clients would be locked out.`,
 		Example: `  etcd-appliance admit prod app --prefix /app/ --role arn:aws:iam::123456789012:role/app
   etcd-appliance admit prod app --prefix /app/ --read-prefix /shared/ --dir app-certs
+  etcd-appliance admit prod app --max-size 500MiB
   etcd-appliance admit prod app --prefix /app/ --enforce`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
 				return err
 			}
-			f.User, f.GetsPassword = args[0], f.GetsPassword || f.PasswordHash != nil
-			f.NoUser = f.NoUser || f.GetsPassword
-			if cmd.Flags().Changed("days") {
-				return f.SetDays(f.days)
-			}
-			return nil
+			f.User = args[0]
+			return f.parse(cmd.Flags())
 		},
 	}
 	builder.New(cmd, command.Spec{
@@ -85,73 +91,97 @@ whole cluster, after it has shown which clients would be locked out.`,
 	flags.StringArrayVar(&f.ReadPrefixes, "read-prefix", nil, "`prefix` of keys that the application may only read; repeatable")
 	flags.BoolVar(&f.Enforce, "enforce", false, "enable etcd's authentication, so that prefixes are enforced")
 	flags.BoolVar(&f.ReadOnly, "read-only", false, "let the application read its keys, but not write them")
-	config.AddSetting(flags, "role", &f.Role, "", config.Optional(access.ParseRole)).Usage = "`ARN` of the application's IAM role, which then requests its own certificates"
+	flags.StringArrayVar(&f.roles, "role", nil, "`ARN` of an IAM role of the application, which then requests its own certificates; repeatable")
+	flags.StringVar(&f.maxSize, "max-size", "", "`size` of its keys and values, such as 500MiB, above which its writes are stopped; 0 removes the limit")
 	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
 	flags.IntVar(&f.days, "days", 90, "`number` of days for which a certificate is valid (default: 90; with --role, as last time or 30)")
 	config.DurationVar(flags, &f.Life, "valid-for", 0, "how long a certificate is valid, such as 10m to test the renewal; with --role it lasts until you change it (default: --days)")
 	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate, for clients of etcd's JSON gateway such as Patroni")
-	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also give the user a new random password, which is printed once")
-	flags.BytesBase64Var(&f.PasswordHash, "password-hash", nil, "the password that another machine has chosen")
-	_ = flags.MarkHidden("password-hash")
+	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also give the user a random password unless it has one; it is printed once")
+	flags.BoolVar(&f.ReplacesPassword, "new-password", false, "like --password, and replace the password that the user has")
 	flags.BytesBase64Var(&f.PublicKey, "public-key", nil, "print a certificate for this key, and write no files")
 	_ = flags.MarkHidden("public-key") // for a command that another machine has sent
 	command.AddQueryFlag(flags)
 	cli.StaysHere.Set(flags, "dir")
-	cli.Public.Set(flags, "role")
-	cli.Selects.Set(flags, "role", "password-hash")
+	cli.Public.Set(flags, "role", "max-size")
+	cli.Selects.Set(flags, "role", "max-size")
 	cluster.AddMembers(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
-	cmd.MarkFlagsOneRequired("prefix", "read-prefix", "role")
+	cmd.MarkFlagsOneRequired("prefix", "read-prefix", "role", "max-size", "password", "new-password")
 	cmd.MarkFlagsMutuallyExclusive("role", "dir")
 	cmd.MarkFlagsMutuallyExclusive("days", "valid-for")
 	return cmd
+}
+
+// smallestLimit catches a size whose unit is missing.
+const smallestLimit = 16 << 10
+
+func (f *admitFlags) parse(flags *pflag.FlagSet) error {
+	f.GetsPassword = f.GetsPassword || f.ReplacesPassword
+	f.NoUser = f.NoUser || f.GetsPassword
+	f.WantsFiles = flags.Changed("dir")
+	for _, text := range f.roles {
+		role, err := issuer.ParseRole(text)
+		if err != nil {
+			return cli.WithHint(fmt.Errorf("flag --role: %q is not the ARN of an IAM role", text), "use a value such as arn:aws:iam::123456789012:role/app")
+		}
+		if !slices.Contains(f.Roles, role) {
+			f.Roles = append(f.Roles, role)
+		}
+	}
+	if flags.Changed("max-size") {
+		size, err := humanize.ParseBytes(f.maxSize)
+		if err != nil || (size > 0 && size < smallestLimit) || size > math.MaxInt64 || strings.Contains(f.maxSize, ",") {
+			return cli.WithHint(fmt.Errorf("flag --max-size: %q is not a size of at least 16KiB", f.maxSize), "use a value such as 500MiB or 1.5GiB, or 0 for no limit")
+		}
+		f.MaxSize = new(int64(size))
+	}
+	if flags.Changed("days") {
+		return f.SetDays(f.days)
+	}
+	return nil
 }
 
 func (f *admitFlags) run(ctx context.Context, c *command.Call) error {
 	if c.Query != "" {
 		return relay.Respond(ctx, c.Out, c.Query, f.Query(c.Cluster))
 	}
-	if _, err := f.confirm(ctx, c, func(*access.Grants) error { return nil }); err != nil {
+	if _, _, err := f.confirm(ctx, c, func(*access.Grants) error { return nil }); err != nil {
 		return unlessNothingToChange(err)
 	}
 	etcd, err := c.Etcd(ctx)
 	if err != nil {
 		return err
 	}
-	return f.apply(c, func() error { return f.Admit(ctx, etcd, c.Out) })
+	f.Journal = c.RecordChange
+	return f.showResult(c, f.Admit(ctx, etcd, c.Out))
 }
 
-// apply chooses the password, if this machine is to, and shows it and the files once they work.
-func (f *admitFlags) apply(c *command.Call, admit func() error) (err error) {
-	password := ""
-	if f.GetsPassword && f.PasswordHash == nil {
-		if password, err = f.NewPassword(); err != nil {
-			return err
-		}
-	}
-	if err := admit(); err != nil {
-		return err
-	}
+// showResult shows the files once they work. It shows a new password also after an error, because
+// that password is in force.
+func (f *admitFlags) showResult(c *command.Call, err error) error {
 	user := cmp.Or(f.user, f.User)
-	c.Output("user", user)
-	if w := &f.Written; w.Cert != "" {
+	if w := &f.Written; err == nil && w.Cert != "" {
 		c.Output("endpoint", w.Endpoint)
 		c.Output("ca_file", w.CA)
 		c.Output("cert_file", w.Cert)
 		c.Output("key_file", w.Key)
 	}
-	switch {
+	if err == nil {
+		c.Output("user", user)
+	}
+	switch password := cmp.Or(f.Password, c.Plan.Outputs["password"]); {
 	case password == "":
-	case c.WantsResult(): // and not in the job's log
+	case c.WantsResult() || c.IsRelayed(): // and not in the job's log
 		c.Output("password", password)
 	default:
 		fmt.Fprintf(c.Out, "\n# The password is shown only once:\nexport ETCDCTL_USER=%s:%s\n", user, password)
 	}
-	return nil
+	return err
 }
 
 // send prompts on this machine, and keeps the private key here.
 func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
-	settings, err := f.confirm(ctx, c, f.CheckDir)
+	settings, grants, err := f.confirm(ctx, c, f.CheckDir)
 	if err != nil {
 		return unlessNothingToChange(err)
 	}
@@ -161,7 +191,7 @@ func (f *admitFlags) send(ctx context.Context, c *command.Call) error {
 		}
 		return c.Send(ctx, out, c.Line(flags...))
 	}
-	return f.apply(c, func() error { return f.AdmitThrough(ctx, &settings, c.Out, onInstance) })
+	return f.showResult(c, f.AdmitThrough(ctx, &settings, &grants, c.Out, onInstance))
 }
 
 // errNothingToChange ends a dry run without a plan.
@@ -174,42 +204,40 @@ func unlessNothingToChange(err error) error {
 	return err
 }
 
-// confirm returns the settings if the application is to be admitted. check is not part of a dry run.
-func (f *admitFlags) confirm(ctx context.Context, c *command.Call, check func(*access.Grants) error) (config.Config, error) {
-	settings, err := c.MemberConfig()
+// confirm returns no error if the application is to be admitted. check is not part of a dry run.
+func (f *admitFlags) confirm(ctx context.Context, c *command.Call, check func(*access.Grants) error) (settings config.Config, grants access.Grants, err error) {
+	settings, err = c.MemberConfig()
 	if err = cmp.Or(f.Check(), err); err == nil && c.Stack != nil {
 		err = f.CheckRole(&settings)
 	}
-	if err != nil {
-		return settings, err
+	if err == nil {
+		grants, err = cluster.Ask(ctx, c.Cluster, f.Query(c.Cluster))
 	}
-	grants, err := cluster.Ask(ctx, c.Cluster, f.Query(c.Cluster))
 	if err == nil && !c.DryRun {
 		err = check(&grants)
 	}
-	f.user = grants.User
-	enables := f.Enforce && !grants.IsEnforced
 	if err != nil {
-		return settings, err
+		return settings, grants, err
 	}
+	f.user = grants.User
 	f.RecordChanges(c.Terminal, &grants)
-	isUnchanged := grants.IsUnchanged && f.Role != "" && !f.GetsPassword // without a role, there is always a new certificate
-	switch {
+	isUnchanged := grants.IsUnchanged && !f.WritesFiles(&grants)
+	switch enables := f.Enforce && !grants.IsEnforced; {
 	case grants.Obstacle != "":
-		return settings, cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
+		err = cli.WithHint(fmt.Errorf("nothing was changed: authentication could lock out the daemons, because %s", grants.Obstacle),
 			"omit --enforce, and see "+docs.Pages+"clients.md#enable-authentication")
 	case enables || grants.NeedsConfirmation():
-		return settings, f.prompt(ctx, c, &grants, settings.ClientPort)
+		err = f.prompt(ctx, c, &grants, settings.ClientPort)
 	case isUnchanged && !c.DryRun:
 		c.Unchanged()
 	case isUnchanged:
 		c.Say("Nothing to change: " + f.User + " is admitted.")
-		return settings, errNothingToChange
+		err = errNothingToChange
 	case c.Stops():
 		f.ShowPlan(c.Terminal, &grants)
-		return settings, ui.ErrCanceled
+		err = ui.ErrCanceled
 	}
-	return settings, nil
+	return settings, grants, err
 }
 
 func (f *admitFlags) prompt(ctx context.Context, c *command.Call, grants *access.Grants, clientPort int) error {

@@ -30,17 +30,19 @@ func newAllowCommand() *cobra.Command {
 allow or remove one. admit --role allows a role too, so you need this command
 only to change that later.
 
-Each role gets certificates for one etcd user, which cannot be root. They are
-valid for 24 hours, or for the period that admit has set for the user. If you
-remove a role, its last certificate works until it expires.
+Each role gets certificates for one application, which cannot be root. They are
+valid for 24 hours, or for the period that admit has set. If you remove a role,
+its certificates never work again, and all clients are disconnected once. The
+application's other roles keep their access.
 
-The command does not prompt, and is safe to repeat.`,
+The command is safe to repeat. It prompts before it moves a role to another
+application, and before it locks out anything but that role.`,
 		Example: `  etcd-appliance allow prod
   etcd-appliance allow prod arn:aws:iam::123456789012:role/app --user app
   etcd-appliance allow prod arn:aws:iam::123456789012:role/app --remove`,
 		Args: cobra.MaximumNArgs(1),
 	}, command.Spec{
-		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Lists: true, HasPublicArgs: true,
+		Needs: command.Members, Credentials: command.Instance, Changes: command.AfterPrompt, Lists: true, HasPublicArgs: true,
 		HasName: func(args []string) bool { return !strings.ContainsAny(args[0], ":/") },
 		When: func(c *command.Call, spec *command.Spec) {
 			if len(c.Args) == 0 {
@@ -57,7 +59,7 @@ The command does not prompt, and is safe to repeat.`,
 			return err
 		}
 		if role != "" {
-			return access.Allow(ctx, c.Terminal, etcd, role, user)
+			return (&access.Allowance{Role: role, Name: user, Journal: c.RecordChange}).Run(ctx, c.Terminal, etcd)
 		}
 		state, err := access.ReadGrants(ctx, etcd)
 		if err != nil {
@@ -66,7 +68,7 @@ The command does not prompt, and is safe to repeat.`,
 		return listRoles(c.Out, state, c.JSON)
 	})
 	cmd.Flags().StringVar(&user, "user", "", "etcd `user` to map the role to")
-	cmd.Flags().BoolVar(&remove, "remove", false, "stop issuing certificates to the role")
+	cmd.Flags().BoolVar(&remove, "remove", false, "lock the role out")
 	cli.Public.Set(cmd.Flags(), "user")
 	cluster.AddMembers(cmd.Flags())
 	return cmd

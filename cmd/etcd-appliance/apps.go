@@ -18,12 +18,14 @@ func newAppsCommand() *cobra.Command {
 		Use:   "apps",
 		Short: "show each application's access, certificate and keys",
 		Long: `Show each application: the keys that it may read or write, its IAM roles, when
-its newest certificate expires and which CA key signed it, and the number and
-size of its keys. Keys outside all prefixes get their own row.
+its first certificate expires and which CA key signed it, the number and size of
+its keys, its rate of writes, and whether etcd denies its requests. Keys outside
+all prefixes get their own row, and so does the last certificate for root.
 
-The size counts the current keys and values, without their history. To add
-it up, the command reads all keys once, in pages, from a follower if it reaches
-one. It prints no value, and changes nothing.`,
+The size counts the current keys and values, without their history. To add it
+up, the command reads all keys once, in pages, from a follower if it reaches
+one. It watches the writes for two seconds, prints no value, and changes
+nothing.`,
 		Example: `  etcd-appliance apps prod
   etcd-appliance apps prod --json`,
 	}, command.Spec{Needs: command.Members, Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {
@@ -34,6 +36,13 @@ one. It prints no value, and changes nothing.`,
 		report, err := apps.Read(ctx, etcd)
 		if err != nil {
 			return err
+		}
+		if c.Stack != nil || !c.IsElsewhere() {
+			if survey, err := c.Survey(ctx); err == nil {
+				report.AddDenials(survey.Statuses())
+			} else {
+				c.Note("warning: cannot tell which applications are being denied: %v", err)
+			}
 		}
 		if c.JSON {
 			return json.NewEncoder(c.Out).Encode(report)

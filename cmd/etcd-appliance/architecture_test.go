@@ -48,6 +48,9 @@ var may = []struct {
 	},
 }
 
+// models are the packages below effects that only compute, and are no adapters.
+var models = []string{module + "effects/grants", module + "effects/issued"}
+
 // mayNot lists forbidden imports.
 var mayNot = []struct {
 	who, imports, why string
@@ -58,6 +61,8 @@ var mayNot = []struct {
 	{"effects/...", module + "sim/...", "the fakes implement the real interfaces, and effects must not depend on fakes", nil},
 	{"effects/...", "github.com/looplab/fsm", "effects makes no decisions", nil},
 	{"effects", module + "effects/...", "effects gets its adapters as interfaces; otherwise the simulator would link their dependencies", nil},
+	{"effects/grants", "go.etcd.io/etcd/client/...", "it is a model, which the simulator links", nil},
+	{"effects/issued", module + "effects/...", "it is a model, which the simulator links", nil},
 	{"effects/archiver", "os/exec", "the simulator runs it, with databases in memory", nil},
 	{"effects/archiver", "go.etcd.io/...", "the simulator runs it, with a fake of etcd", nil},
 	{"effects", "go.etcd.io/...", "the simulator links effects, and would also link gRPC", nil},
@@ -109,7 +114,7 @@ func TestArchitecture_HasNoForbiddenImports(t *testing.T) {
 				continue
 			}
 			for _, i := range imports {
-				if covers(rule.imports, i) && i != module+pkg {
+				if covers(rule.imports, i) && i != module+pkg && !slices.Contains(models, i) {
 					t.Errorf("%s imports %s: %s", pkg, i, rule.why)
 				}
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
@@ -71,7 +72,7 @@ a password.`,
 	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate at this interval, such as 8h (default: run once)")
 	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user, for password authentication or when authentication is disabled")
 	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
-	flags.IntVar(&f.days, "days", 90, "`number` of days for which the certificate is valid")
+	flags.IntVar(&f.days, "days", 90, "`number` of days for which the certificate is valid (default: 90; for root, 1)")
 	cli.NamesCluster.Set(flags, "from")
 	cli.Selects.Set(flags, "owner", "restart", "unit-dir")
 	cluster.AddMembers(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
@@ -98,7 +99,11 @@ func (f *certificateFlags) run(ctx context.Context, call *command.Call) error {
 }
 
 func (f *certificateFlags) write(ctx context.Context, call *command.Call) error {
-	if err := cmp.Or(f.SetDays(f.days), f.Check(), f.checkRenewal()); err != nil {
+	var badDays error
+	if call.Command.Flags().Changed("days") {
+		badDays = f.SetDays(f.days)
+	}
+	if err := cmp.Or(badDays, f.Check(), f.checkRenewal()); err != nil {
 		return err
 	}
 	c, err := call.Config()
@@ -121,11 +126,23 @@ func (f *certificateFlags) write(ctx context.Context, call *command.Call) error 
 		return err
 	case f.every != 0:
 		f.keep(ctx, &c, certificate, cli.NewLogger("auto", "info", call.Err))
-	case isSignedForApplication:
-		_, failure := askIfNamed(ctx, call, access.Recording(new(f.Record(certificate)), call.Cluster))
-		access.RemarkOnRecord(call.Out, failure)
+	case f.From == "":
+		f.record(ctx, call, c.LogGroup, certificate)
 	}
 	return nil
+}
+
+// record tells the events and the cluster of a certificate that this command has signed.
+func (f *certificateFlags) record(ctx context.Context, call *command.Call, logGroup string, c *x509.Certificate) {
+	record := f.Record(c)
+	call.RecordAlone(ctx, logGroup, fmt.Sprintf("signed a certificate for %s that is valid until %s UTC", record.User, ui.UTC(c.NotAfter)))
+	_, failure := askIfNamed(ctx, call, access.Recording(&record, call.Cluster))
+	switch {
+	case f.User != grants.Root:
+		access.RemarkOnRecord(call.Out, failure)
+	case failure != nil && call.NamesMembers():
+		call.Note("warning: etcd-appliance apps will not list this certificate: %v", failure)
+	}
 }
 
 func (f *certificateFlags) checkRenewal() error {

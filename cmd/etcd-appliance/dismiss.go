@@ -23,8 +23,8 @@ application's keys stay. The command shows its plan and prompts for
 confirmation.
 
 With authentication, the application is locked out within 10 seconds, and for
-good: its open watches end, and its certificates do not work after a restore or
-a new admit of its name. For that, all clients are disconnected once. Without
+good: its open watches end, and its certificates do not work after any restore
+or a new admit of its name. For that, all clients are disconnected once. Without
 authentication, its last certificate works until it expires.`,
 		Example: "  etcd-appliance dismiss prod app",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -43,6 +43,7 @@ authentication, its last certificate works until it expires.`,
 		if err != nil {
 			return err
 		}
+		d.Journal = c.RecordChange
 		return d.Run(ctx, c.Terminal, etcd)
 	})
 	cmd.Flags().BoolVar(&d.KeepsUser, "keep-user", false, "only end the expiry warning, until the user gets another certificate")

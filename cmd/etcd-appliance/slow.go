@@ -69,7 +69,7 @@ Run it while the cluster is slow. It changes nothing.`,
 		}
 		if slices.ContainsFunc(members, func(m slow.Member) bool { return len(m.Clients) > 0 }) {
 			// A cluster that is too slow for this read is the one that needs the result.
-			certificates, err := etcd.Certificates().List(ctx)
+			certificates, err := etcd.Certificates().List(ctx, time.Now())
 			if err != nil {
 				c.Note("cannot name the applications of the clients: %v", err)
 			}

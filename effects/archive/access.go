@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,6 +19,8 @@ const (
 	rolesBucket = "authRoles"
 )
 
+var accessBuckets = []string{string(authBucket), usersBucket, rolesBucket}
+
 // Access is all that a database has of authentication: its switch, users, passwords and roles.
 type Access struct {
 	auth
@@ -31,25 +34,50 @@ func ReadAccess(path string) (*Access, error) {
 		return nil, err
 	}
 	defer file.Close()
-	a := &Access{buckets: map[string]map[string][]byte{}}
-	return a, viewUntrusted(file, func(tx *bolt.Tx, tree *pageTree) error {
-		for _, name := range []string{string(authBucket), usersBucket, rolesBucket} {
-			a.buckets[name] = map[string][]byte{}
-			bucket := tx.Bucket([]byte(name))
-			if bucket == nil {
-				continue
+	var a *Access
+	err = viewUntrusted(file, func(tx *bolt.Tx, tree *pageTree) error {
+		for _, name := range accessBuckets {
+			if bucket := tx.Bucket([]byte(name)); bucket != nil {
+				if err := tree.checkBucket(bucket); err != nil {
+					return err
+				}
 			}
-			if err := tree.checkBucket(bucket); err != nil {
-				return err
-			}
+		}
+		a = accessOf(tx)
+		return nil
+	})
+	return a, err
+}
+
+func accessOf(tx *bolt.Tx) *Access {
+	a := newAccess()
+	for _, name := range accessBuckets {
+		if bucket := tx.Bucket([]byte(name)); bucket != nil {
 			_ = bucket.ForEach(func(k, v []byte) error { // this function returns no error
 				a.buckets[name][string(k)] = bytes.Clone(v)
 				return nil
 			})
 		}
-		a.revision, a.enabled = authOf(tx)
-		return nil
-	})
+	}
+	a.revision, a.enabled = authOf(tx)
+	return a
+}
+
+func newAccess() *Access {
+	a := &Access{buckets: map[string]map[string][]byte{}}
+	for _, name := range accessBuckets {
+		a.buckets[name] = map[string][]byte{}
+	}
+	return a
+}
+
+// Revision returns etcd's count of the changes of users and roles.
+func (a *Access) Revision() uint64 { return a.revision }
+
+// SetRevision counts changes that were made without etcd.
+func (a *Access) SetRevision(revision uint64) {
+	a.revision = revision
+	a.buckets[string(authBucket)]["authRevision"] = binary.BigEndian.AppendUint64(nil, revision)
 }
 
 // IsEnforced reports whether authentication is enabled.

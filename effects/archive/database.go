@@ -97,6 +97,7 @@ func RevisionOf(path string) (revision int64, err error) {
 func describe(tx *bolt.Tx, limit int) Database {
 	d := Database{Revision: latest(tx)}
 	d.AuthRevision, d.AuthEnabled = authOf(tx)
+	d.Access = accessOf(tx)
 	_, scheduled := compactions(tx)
 	d.Hash, _ = hashKV(tx, d.Revision, scheduled, limit)
 	d.Present, _ = hashKV(tx, d.Revision, d.Revision, limit)

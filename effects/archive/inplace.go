@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -124,4 +125,17 @@ func writeDatabase(path string, from *bolt.Tx, keys iter.Seq2[[]byte, []byte], c
 		err = db.Update(change)
 	}
 	return errors.Join(err, db.Close())
+}
+
+// SetAppliedIndex sets the index of the last raft entry that a database contains
+// (server/storage/schema/cindex.go).
+func SetAppliedIndex(path string, index uint64) error {
+	db, err := bolt.Open(path, 0o600, openOptions)
+	if err != nil {
+		return err
+	}
+	err = db.Update(func(tx *bolt.Tx) error {
+		return tx.Bucket(metaBucket).Put([]byte("consistent_index"), binary.BigEndian.AppendUint64(nil, index))
+	})
+	return errors.Join(err, db.Sync(), db.Close())
 }

@@ -81,7 +81,8 @@ type Database struct {
 	Revision     int64 // in the file: the member may lag behind
 	AuthRevision uint64
 	AuthEnabled  bool
-	Etcd         string // version of the server
+	Access       *Access // nil if it was not read
+	Etcd         string  // version of the server
 	Hash         *Hash
 	Present      *Hash // as if Revision were compacted: that of the keys without their past
 	Size         int64

@@ -280,6 +280,9 @@ func (w *Writer) store(ctx context.Context, u upload) error {
 	if err != nil {
 		return err
 	}
+	if err := storeAccess(ctx, w.Store, state.Cluster, db.Access); err != nil { // first, so no snapshot has the only copy
+		return fmt.Errorf("write the users and roles to S3: %w", err)
+	}
 	// The name has the time, since an idle cluster, or one whose users have changed, gets another snapshot of the same revision.
 	if err := w.Store.Create(ctx, snapshotName(u.dir, folder, db.Revision, at), o); errors.Is(err, ErrExists) {
 		return w.adopt(ctx, state) // ours, after a lost response, or another writer's from the same second

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -30,4 +31,9 @@ func NewReader(p Ports) *Reader {
 func (r *Reader) NewestMark(ctx context.Context, now time.Time) (states.Mark, map[string]time.Time, error) {
 	newest, err := archive.NewestMark(ctx, r.store, now)
 	return states.Mark{ReadAt: now, Cluster: newest.Cluster, Time: newest.Time}, newest.Rebooted, err
+}
+
+// Removals returns the records of removed access.
+func (r *Reader) Removals(ctx context.Context) (grants.Records, error) {
+	return archive.Removals(ctx, r.store)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -22,6 +23,11 @@ func (r *Recorder) RecordVolumes(c states.RecordVolumes) {
 // RecordReboot retries until the record is stored.
 func (r *Recorder) RecordReboot(instance string, at time.Time) {
 	r.keepTrying(func(ctx context.Context) error { return archive.RecordReboot(ctx, r.ports.Store, instance, at) })
+}
+
+// RecordRemovals retries until the records are stored.
+func (r *Recorder) RecordRemovals(removals grants.Records) {
+	r.keepTrying(func(ctx context.Context) error { return archive.RecordRemovals(ctx, r.ports.Store, removals) })
 }
 
 func (r *Recorder) keepTrying(store func(context.Context) error) {

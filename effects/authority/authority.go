@@ -21,7 +21,6 @@ import (
 	"io"
 	"math/big"
 	"net"
-	"regexp"
 	"strings"
 	"time"
 
@@ -31,9 +30,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
-
-// UserName matches the users of etcd that a certificate can have. They are also names of files.
-var UserName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
 // KMS is the part of AWS KMS that signs certificates.
 type KMS interface {
@@ -281,3 +277,6 @@ func PEM(certificates ...*x509.Certificate) (text []byte) {
 	}
 	return text
 }
+
+// SignerOf returns the CA key that has signed a certificate.
+func SignerOf(c *x509.Certificate) states.Trust { return TrustIn([]string{c.Issuer.CommonName}) }

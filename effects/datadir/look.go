@@ -139,6 +139,9 @@ type snapshots struct {
 	restoredMembers uint64
 }
 
+// mostMembers is far more than a cluster has, and far less than a raised index.
+const mostMembers = 1 << 20
+
 // readSnapshots parses the file names, TERM-INDEX.snap in hexadecimal (etcdserver/api/snap/snapshotter.go save).
 // A directory that cannot be read has none.
 func readSnapshots(etcd string) (s snapshots) {
@@ -153,6 +156,9 @@ func readSnapshots(etcd string) (s snapshots) {
 		s.newest = max(s.newest, n)
 		if term == "0000000000000001" {
 			s.restoredMembers = n
+		}
+		if s.restoredMembers > mostMembers { // see [RaiseIndex]
+			s.restoredMembers = 1
 		}
 	}
 	return s

@@ -56,40 +56,47 @@ func logEnd(etcd string) states.LogEnd {
 // AppendCommitted adds requests to the log that etcdutl has just written, as committed entries of its
 // term, and returns the index of the last one.
 func AppendCommitted(etcd string, requests [][]byte) (last uint64, err error) {
+	err = appendRecords(etcd, func(l *Log, write func(kind uint64, data []byte)) {
+		last = l.end.Index
+		for _, request := range requests {
+			last++
+			entry := numbers(0, l.end.Term, last) // see [Log.addEntry]
+			if len(request) > 0 {
+				entry = withBytes(entry, 4, request)
+			}
+			write(entryRecord, entry)
+		}
+		write(stateRecord, numbers(l.end.Term, 0, last)) // raftpb.HardState{term = 1, vote = 2, commit = 3}
+	})
+	return last, err
+}
+
+// appendRecords adds records to a log that no server has open.
+func appendRecords(etcd string, add func(l *Log, write func(kind uint64, data []byte))) error {
 	l := &Log{after: math.MaxUint64}
 	files, err := logFiles(etcd)
 	if err != nil || len(files) == 0 {
-		return 0, errNoLog
+		return errNoLog
 	}
 	if err := l.read(files); err != nil {
-		return 0, err
+		return err
 	}
 	file, err := os.OpenFile(files[len(files)-1], os.O_WRONLY, 0)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	write := func(kind uint64, data []byte) {
+	add(l, func(kind uint64, data []byte) {
 		if err == nil {
 			_, err = file.WriteAt(l.frame(kind, data))
 		}
-	}
-	last = l.end.Index
-	for _, request := range requests {
-		last++
-		entry := numbers(0, l.end.Term, last) // see [Log.addEntry]
-		if len(request) > 0 {
-			entry = protowire.AppendBytes(protowire.AppendTag(entry, 4, protowire.BytesType), request)
-		}
-		write(entryRecord, entry)
-	}
-	write(stateRecord, numbers(l.end.Term, 0, last)) // raftpb.HardState{term = 1, vote = 2, commit = 3}
-	return last, errors.Join(err, file.Close())
+	})
+	return errors.Join(err, file.Sync(), file.Close())
 }
 
 // frame encodes the next record of the log, and returns its offset. See [readRecordOfLog] and [Log.add].
 func (l *Log) frame(kind uint64, data []byte) (frame []byte, offset int64) {
 	l.checksum = crc32.Update(l.checksum, crc32.MakeTable(crc32.Castagnoli), data)
-	record := protowire.AppendBytes(protowire.AppendTag(numbers(kind, uint64(l.checksum)), 3, protowire.BytesType), data)
+	record := withBytes(numbers(kind, uint64(l.checksum)), 3, data)
 	length := uint64(len(record))
 	padding := -length % frameSize
 	if padding > 0 {
@@ -106,7 +113,7 @@ func numbers(values ...uint64) (message []byte) {
 	n := protowire.Number(0)
 	for _, value := range values {
 		n++
-		message = protowire.AppendVarint(protowire.AppendTag(message, n, protowire.VarintType), value)
+		message = withNumber(message, n, value)
 	}
 	return message
 }

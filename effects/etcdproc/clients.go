@@ -3,6 +3,7 @@ package etcdproc
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/internal/shed"
@@ -20,13 +21,28 @@ func (s *Supervisor) ShedClients(address string) (stop func(), err error) {
 	return stop, nil
 }
 
-// ResetClients resets the client connections of the server with a PID once, except those from some
-// addresses. Any goroutine may call it.
-func (s *Supervisor) ResetClients(pid int, spared []netip.Addr) error {
-	if err := shed.Reset(pid, s.o.ClientPort, spared); err != nil {
+// ResetClients implements [effects.Process].
+func (s *Supervisor) ResetClients(spared []string) error {
+	var addresses []netip.Addr
+	for _, text := range spared {
+		if address, err := netip.ParseAddr(text); err == nil {
+			addresses = append(addresses, address)
+		}
+	}
+	if err := shed.Reset(s.Inspect().PID, s.o.ClientPort, addresses); err != nil {
 		return explainShed(err)
 	}
 	return nil
+}
+
+// Clients implements [effects.Process].
+func (s *Supervisor) Clients() (clients []string) {
+	peers, _ := shed.Peers(s.Inspect().PID, s.o.ClientPort) // a reset reports the same errors
+	for _, peer := range peers {
+		clients = append(clients, peer.String())
+	}
+	slices.Sort(clients)
+	return slices.Compact(clients)
 }
 
 func explainShed(err error) error {

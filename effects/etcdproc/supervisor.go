@@ -123,6 +123,7 @@ type Supervisor struct {
 	refused string // why etcd does not start with the settings of the operator
 
 	rejected states.Rejection
+	denied   *[]states.Denial
 	starved  states.Starvation
 }
 
@@ -147,6 +148,11 @@ func New(o Options) (*Supervisor, error) {
 	s.proc.Running = states.No
 	s.tail.least = o.leastCopied()
 	s.tail.removed = func() { go s.expectEnd() }
+	s.tail.denied = func(user string) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.denied = withDenial(s.denied, user, o.Now())
+	}
 	s.tail.rejected = func(from, why string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -193,7 +199,7 @@ func (s *Supervisor) Inspect() states.Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.proc
-	p.Refused, p.Rejected, p.Starved = s.refused, s.rejected, s.starved
+	p.Refused, p.Rejected, p.Starved, p.Denied = s.refused, s.rejected, s.starved, s.denied
 	return p
 }
 

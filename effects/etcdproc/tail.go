@@ -28,6 +28,7 @@ type tail struct {
 
 	removed  func()                 // called when etcd says that its member was removed
 	rejected func(from, why string) // called when it rejects a client
+	denied   func(user string)      // called when it denies a write
 
 	mu      sync.Mutex
 	offset  int64 // read up to here
@@ -182,6 +183,9 @@ func (l *lines) logLine(line []byte) {
 	msg, _ := fields["msg"].(string)
 	if from, why := rejectionIn(msg, fields); why != "" && l.rejected != nil {
 		l.rejected(from, why)
+	}
+	if user := denialIn(msg, fields); user != "" && l.denied != nil {
+		l.denied(user)
 	}
 	r := rank(level)
 	if slices.Contains(startupNotices, msg) {

@@ -1,6 +1,7 @@
 package etcdutl
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,9 @@ func (d *database) InheritAccess(ctx context.Context, store archive.Store, c sta
 	if err != nil {
 		return err
 	}
+	if err := d.readRemovals(ctx, store, c.Replaced); err != nil {
+		return err
+	}
 	for _, cluster := range slices.Backward(c.Replaced) {
 		var known *archive.Access
 		if slices.Contains(c.Clusters, cluster) {
@@ -41,7 +45,7 @@ func (d *database) InheritAccess(ctx context.Context, store archive.Store, c sta
 		case newest == nil: // it was lost before it left any
 			continue
 		case c.BackupUsers:
-			d.access = withDismissals(own, newest)
+			d.removals = append(d.removals, grants.RecordsIn(slices.Sorted(maps.Keys(newest.Roles())))...)
 		case isSideLine(&c):
 			other, err := d.newestAccess(ctx, store, c.Clusters[0], own)
 			d.access = archive.Later(newest, other)
@@ -52,6 +56,81 @@ func (d *database) InheritAccess(ctx context.Context, store archive.Store, c sta
 		return nil
 	}
 	return nil
+}
+
+// readRemovals fails without the archive, unless a member's data of a replaced cluster is here. That
+// data has the records of its cluster, and the next leader reads the others.
+func (d *database) readRemovals(ctx context.Context, store archive.Store, replaced []uint64) error {
+	if store == nil {
+		return nil
+	}
+	hasKept := len(replaced) > 0 && d.keptAccess(replaced[len(replaced)-1]) != nil
+	if hasKept {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, headerTimeout)
+		defer cancel()
+	}
+	removals, err := archive.Removals(ctx, store)
+	d.removals = append(d.removals, removals...)
+	if hasKept {
+		return nil
+	}
+	return err
+}
+
+// writeAccess gives the prepared data the access that it inherits, without any that was removed.
+func (d *database) writeAccess() (err error) {
+	path, access := databaseIn(d.dir), d.access
+	if access == nil {
+		if access, err = archive.ReadAccess(path); err != nil {
+			return err
+		}
+	}
+	state, err := stateOf(access)
+	if err != nil {
+		return err
+	}
+	plan := state.Plan(time.Time{})
+	if !d.IsCopy {
+		plan.Repeat(d.removals)
+	}
+	if d.access == nil && plan.IsEmpty() {
+		return nil
+	}
+	if err := errors.Join(applyTo(access, plan), access.Write(path)); err != nil {
+		return fmt.Errorf("write the users and roles: %w", err)
+	}
+	return nil
+}
+
+// applyTo makes the changes of a plan without a server. It sets no password, and only removes some.
+func applyTo(access *archive.Access, plan *grants.Plan) (err error) {
+	users, roles := access.Users(), access.Roles()
+	for _, c := range plan.Changes() {
+		held, hasUser := plan.After.Users[c.User]
+		permissions, hasRole := plan.After.Roles[c.Role]
+		user := &authpb.User{Name: []byte(c.User), Options: &authpb.UserAddOptions{NoPassword: true}}
+		if old := users[c.User]; old != nil && c.Op != grants.ChangePassword {
+			err = errors.Join(err, proto.Unmarshal(old, user))
+		}
+		user.Roles = slices.Sorted(slices.Values(held)) // etcd searches both lists
+		role := &authpb.Role{Name: []byte(c.Role)}
+		for _, p := range slices.SortedFunc(slices.Values(permissions), func(a, b grants.Permission) int { return bytes.Compare(a.Key, b.Key) }) {
+			role.KeyPermission = append(role.KeyPermission, &authpb.Permission{PermType: p.Type(), Key: p.Key, RangeEnd: p.End})
+		}
+		err = errors.Join(err, setRecord(users, c.User, user, hasUser), setRecord(roles, c.Role, role, hasRole))
+		access.SetRevision(access.Revision() + 1)
+	}
+	return err
+}
+
+func setRecord(bucket map[string][]byte, name string, record proto.Message, exists bool) (err error) {
+	if !exists {
+		delete(bucket, name)
+		return nil
+	}
+	bucket[name], err = proto.Marshal(record)
+	return err
 }
 
 // isSideLine reports whether the data is from an archived cluster that this group has not replaced, such
@@ -95,7 +174,12 @@ func (d *database) newestAccess(ctx context.Context, store archive.Store, cluste
 		listing, cancel = context.WithTimeout(ctx, headerTimeout)
 		defer cancel()
 	}
-	later, err := archive.AccessAfter(listing, store, cluster, known)
+	copied, err := archive.CopiedAccess(listing, store, cluster)
+	known = archive.Later(known, copied)
+	var later []archive.Snapshot
+	if err == nil {
+		later, err = archive.AccessAfter(listing, store, cluster, known)
+	}
 	if err != nil && kept != nil { // a member's data is what a recovery without S3 continues with
 		return known, nil
 	}
@@ -119,26 +203,9 @@ func (d *database) keptAccess(cluster uint64) *archive.Access {
 	return access
 }
 
-// withDismissals adds to the access of a backup the dismissals of users that it lacks. Otherwise an
-// admit of such a name would make the dismissed certificates work again.
-func withDismissals(backup, today *archive.Access) *archive.Access {
-	for name, role := range today.Roles() { // in any order: they are added to a map
-		records := grants.RecordsIn([]string{name})
-		if len(records) == 1 && records.IsDismissed(records[0].User) && backup.Users()[records[0].User] == nil {
-			backup.Roles()[name] = role
-		}
-	}
-	return backup
-}
-
-// StagedGrants returns the users and roles in the data that is staged for the cluster with a token.
-func (d Databases) StagedGrants(token string) (*grants.State, error) {
-	path := databaseIn(d.Dir.StagedDir(token))
-	access, err := archive.ReadAccess(path)
-	if err != nil {
-		return nil, err
-	}
-	s := &grants.State{IsEnforced: access.IsEnforced(), Users: map[string][]string{}, Roles: map[string][]grants.Permission{}}
+// stateOf has no revision, because nothing is to be disconnected.
+func stateOf(access *archive.Access) (s *grants.State, err error) {
+	s = &grants.State{IsEnforced: access.IsEnforced(), Users: map[string][]string{}, Roles: map[string][]grants.Permission{}}
 	for name, record := range access.Users() { // in any order: they are added to a map
 		var user authpb.User
 		err = errors.Join(err, proto.Unmarshal(record, &user))
@@ -149,14 +216,23 @@ func (d Databases) StagedGrants(token string) (*grants.State, error) {
 		err = errors.Join(err, proto.Unmarshal(record, &role))
 		s.Roles[name] = grants.PermissionsOf(role.GetKeyPermission())
 	}
+	return s, err
+}
+
+// StagedGrants returns the users and roles in the data that is staged for the cluster with a token.
+func (d Databases) StagedGrants(token string) (*grants.State, error) {
+	path := databaseIn(d.Dir.StagedDir(token))
+	access, err := archive.ReadAccess(path)
+	if err != nil {
+		return nil, err
+	}
+	s, err := stateOf(access)
 	if err != nil || s.Records().AreImported() {
 		return s, err
 	}
 	stored, err := archive.ReadKeys(path, effects.KeyPrefix)
-	var keys []effects.EtcdKey
 	for _, kv := range stored {
-		keys = append(keys, effects.EtcdKey{Key: string(kv.GetKey()), Value: string(kv.GetValue())})
+		s.InKeys = append(s.InKeys, grants.RecordsOfKey(string(kv.GetKey()), string(kv.GetValue()))...)
 	}
-	s.InKeys = grants.RecordsOfKeys(keys)
 	return s, err
 }

@@ -23,7 +23,7 @@ func (d Databases) StagingAside(token string, cluster uint64) (archiver.Database
 // cluster with a token.
 func (d Databases) StagingFile(token string, write func(path string) error) (archiver.Database, error) {
 	d.isFile = true
-	return staging{d, token}.fetch("", write)
+	return toBeStaged(staging{d, token}.fetch(write))
 }
 
 // StagedSize returns the size of the database that is staged for the cluster with a token.

@@ -65,6 +65,8 @@ func add(m *effects.EtcdMetrics, name, labels string, value float64) {
 		m.Compacted = time.Unix(int64(value), 0)
 	case "etcd_debugging_auth_revision":
 		m.AuthRevision = uint64(value)
+	case "etcd_debugging_mvcc_total_put_size_in_bytes":
+		m.PutBytes = value
 	case "etcd_server_quota_backend_bytes":
 		m.Quota = int64(value)
 	case "etcd_disk_wal_fsync_duration_seconds_sum":
@@ -102,6 +104,9 @@ func add(m *effects.EtcdMetrics, name, labels string, value float64) {
 	case "grpc_server_handled_total":
 		if strings.Contains(labels, `grpc_method="Range"`) {
 			m.Reads += value
+			if strings.Contains(labels, `grpc_code="PermissionDenied"`) {
+				m.DeniedReads += value
+			}
 		}
 		if strings.Contains(labels, `grpc_type="bidi_stream"`) {
 			m.Streams -= value

@@ -36,3 +36,11 @@ func (e *Etcd) Age(ctx context.Context, endpoint string, id int64) (age time.Dur
 	})
 	return age, exists, err
 }
+
+// PutLeased implements [effects.Users].
+func (e *Etcd) PutLeased(ctx context.Context, endpoint, key, value string, lease int64) error {
+	return e.change(ctx, []string{endpoint}, connected, func(ctx context.Context, s *server) error {
+		_, err := s.Put(ctx, key, value, clientv3.WithLease(clientv3.LeaseID(lease)))
+		return err
+	})
+}

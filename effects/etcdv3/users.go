@@ -1,19 +1,20 @@
 package etcdv3
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // acrossReset sends idempotent requests again if they have lost their connection. The daemons reset all
@@ -109,7 +110,11 @@ func (e *Etcd) recordsInKeys(ctx context.Context, endpoints []string, stored gra
 		return nil, err
 	}
 	lives, err := e.Keys(ctx, endpoints, grants.ValidForKeys)
-	return grants.RecordsOfKeys(append(allowed, lives...)), err
+	var records grants.Records
+	for _, key := range append(allowed, lives...) {
+		records = append(records, grants.RecordsOfKey(key.Key, key.Value)...)
+	}
+	return records, err
 }
 
 // Apply makes changes in their order. One that is made already succeeds.
@@ -131,8 +136,10 @@ func (s *server) apply(ctx context.Context, c grants.Change) (err error) {
 	var done error
 	switch c.Op {
 	case grants.AddUser: // a server before 3.4 ignores the option, and would accept an empty password
-		_, err = s.UserAddWithOptions(ctx, c.User, rand.Text(), &clientv3.UserAddOptions{NoPassword: true})
+		_, err = s.UserAddWithOptions(ctx, c.User, cmp.Or(c.Password, rand.Text()), &clientv3.UserAddOptions{NoPassword: c.Password == ""})
 		done = rpctypes.ErrUserAlreadyExist
+	case grants.ChangePassword:
+		_, err = s.UserChangePassword(ctx, c.User, cmp.Or(c.Password, rand.Text()))
 	case grants.AddRole:
 		_, err = s.RoleAdd(ctx, c.Role)
 		done = rpctypes.ErrRoleAlreadyExist
@@ -159,32 +166,22 @@ func (s *server) apply(ctx context.Context, c grants.Change) (err error) {
 	return err
 }
 
-// SetPassword gives a user the password with a bcrypt hash, on etcd 3.5 or later. It adds the user
-// again, because etcd silently ignores the new password of one that was added without any. Only a
-// change takes a hash (server/etcdserver/v3_server.go), so the user has a random password meanwhile.
-func (e *Etcd) SetPassword(ctx context.Context, endpoints []string, user string, hash []byte) error {
-	roles, _, err := e.Roles(ctx, endpoints, user)
-	if err != nil {
-		return err
-	}
+// HasPassword tries to log in as an existing user, because etcd shows that in no other way. It is
+// unknown while authentication is disabled.
+func (e *Etcd) HasPassword(ctx context.Context, endpoints []string, user string) (has states.Fact, err error) {
 	err = e.changeAccess(ctx, endpoints, func(ctx context.Context, s *server) error {
-		_, err := s.UserDelete(ctx, user)
-		if err == nil || errors.Is(err, rpctypes.ErrUserNotFound) {
-			_, err = s.UserAdd(ctx, user, rand.Text())
+		_, err := s.Authenticate(ctx, user, rand.Text())
+		switch {
+		case errors.Is(err, rpctypes.ErrAuthFailed):
+			has = states.Yes
+		case strings.Contains(fmt.Sprint(err), "no password user"): // server/auth/store.go; the client has no such error
+			has = states.No
+		case !errors.Is(err, rpctypes.ErrAuthNotEnabled):
+			return err
 		}
-		for i := 0; i < len(roles) && err == nil; i++ {
-			_, err = s.UserGrantRole(ctx, user, roles[i])
-		}
-		if err == nil {
-			_, err = pb.NewAuthClient(s.ActiveConnection()).UserChangePassword(ctx,
-				&pb.AuthUserChangePasswordRequest{Name: user, HashedPassword: base64.StdEncoding.EncodeToString(hash)})
-		}
-		return err
+		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("%w; the user may have lost its roles %q", err, roles)
-	}
-	return nil
+	return has, err
 }
 
 // FirstKey returns the first key that is not less than from; an empty string if there is none.

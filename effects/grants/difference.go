@@ -18,14 +18,12 @@ func Differences(from, to *State, quote func([]byte) string) []string {
 	before, after := from.Applications(), to.Applications()
 	for _, a := range after {
 		i := slices.IndexFunc(before, func(b Application) bool { return b.User == a.User })
-		user, access := quote([]byte(a.User)), a.describe(quote)
+		user, access := quote([]byte(a.User)), a.Describe(quote)
 		switch {
-		case i < 0 && from.Records().IsDismissed(a.User):
-			sentences = append(sentences, fmt.Sprintf("%s was dismissed, and returns with its old certificates: it %s", user, access))
 		case i < 0:
 			sentences = append(sentences, fmt.Sprintf("%s is added: it %s", user, access))
-		case before[i].describe(quote) != access:
-			sentences = append(sentences, fmt.Sprintf("%s %s; today it %s", user, access, before[i].describe(quote)))
+		case before[i].Describe(quote) != access:
+			sentences = append(sentences, fmt.Sprintf("%s %s; today it %s", user, access, before[i].Describe(quote)))
 		}
 	}
 	for _, b := range before {
@@ -36,7 +34,8 @@ func Differences(from, to *State, quote func([]byte) string) []string {
 	return sentences
 }
 
-func (a *Application) describe(quote func([]byte) string) string {
+// Describe returns the keys and the IAM roles of an application, as a phrase that follows its name.
+func (a *Application) Describe(quote func([]byte) string) string {
 	text := "may " + Describe(a.Permissions, quote)
 	if a.IsRoot {
 		text = "has the root role"

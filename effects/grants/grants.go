@@ -9,11 +9,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // Root is the user and the role that may do everything.
@@ -28,9 +28,19 @@ type Permission struct {
 	Read, Write bool
 }
 
+// prefixEnd is GetPrefixRangeEnd of etcd's client, which the simulator must not link.
+func prefixEnd(prefix string) string {
+	for end := []byte(prefix); len(end) > 0; end = end[:len(end)-1] {
+		if end[len(end)-1]++; end[len(end)-1] != 0 {
+			return string(end)
+		}
+	}
+	return "\x00"
+}
+
 // ToPrefix returns the permission to read, or also write, the keys with a prefix.
 func ToPrefix(prefix string, writes bool) Permission {
-	return Permission{Key: []byte(prefix), End: []byte(clientv3.GetPrefixRangeEnd(prefix)), Read: true, Write: writes}
+	return Permission{Key: []byte(prefix), End: []byte(prefixEnd(prefix)), Read: true, Write: writes}
 }
 
 // PermissionsOf converts the permissions of one of etcd's roles.
@@ -58,7 +68,7 @@ func (p Permission) Type() authpb.Permission_Type {
 
 // IsPrefix reports whether the range has exactly the keys that begin with Key.
 func (p Permission) IsPrefix() bool {
-	return string(p.End) == clientv3.GetPrefixRangeEnd(string(p.Key))
+	return string(p.End) == prefixEnd(string(p.Key))
 }
 
 // Limit returns the first key after the range; an empty string if it has all later keys.
@@ -125,6 +135,18 @@ func (s *State) Removals() int64 {
 	return int64(s.Revision) - int64(items) //nolint:gosec // no cluster has that many changes
 }
 
+// Harmless returns a rise of [State.Removals] during which every open watch has kept its permission.
+// Both are 0 if none is recorded.
+func (s *State) Harmless() (from, until int64) {
+	for _, r := range s.Records() {
+		if r.Kind == harmless {
+			from, _ = strconv.ParseInt(r.User, 10, 64)
+			until, _ = strconv.ParseInt(r.Value, 10, 64)
+		}
+	}
+	return from, until
+}
+
 // Records returns what the roles record, and the keys before their import.
 func (s *State) Records() Records {
 	return append(RecordsIn(slices.Sorted(maps.Keys(s.Roles))), s.InKeys...)
@@ -133,19 +155,27 @@ func (s *State) Records() Records {
 // Application is a user of etcd, and what is recorded for it.
 type Application struct {
 	Name string // as an operator calls it
-	// User is the name in etcd and in certificates. It differs from Name after a dismissal.
+	// User is the main user, for a password and for certificates that an operator signs. It differs
+	// from Name after a dismissal.
 	User        string
 	Exists      bool // without authentication, an IAM role can be allowed a user that etcd lacks
 	IsRoot      bool
-	Permissions []Permission
+	Permissions []Permission // including the writes that are stopped
 	IAMRoles    []string
 	Life        time.Duration // of the certificates that the IAM roles get; 0: the default
+	MaxSize     int64         // in bytes, of the keys that it may write; 0: no limit
+	IsStopped   bool          // it has exceeded MaxSize, and cannot write
 }
 
-// Applications returns all users but root. A dismissed one is listed until it is deleted.
+// Applications returns all main users but root. A dismissed user is listed until it is deleted.
 func (s *State) Applications() []Application {
 	records := s.Records()
 	users := append(slices.Sorted(maps.Keys(s.Users)), records.allowedUsers()...)
+	for i, user := range users {
+		if roleUser.MatchString(user) && !records.IsDismissed(user) {
+			users[i] = records.UserFor(NameOf(user))
+		}
+	}
 	slices.Sort(users)
 	var list []Application
 	for _, user := range slices.Compact(users) {
@@ -164,18 +194,52 @@ func (s *State) Application(name string) Application {
 
 func (s *State) application(user string, records Records) Application {
 	roles, exists := s.Users[user]
+	stops := records.values(stopped, user)
 	a := Application{
 		Name: NameOf(user), User: user, Exists: exists, IsRoot: slices.Contains(roles, Root),
-		IAMRoles: records.values(allowed, user), Life: records.Life(user),
+		Permissions: sorted(withStopped(s.permissionsOf(user), stops)), IsStopped: len(stops) > 0,
+		IAMRoles: records.IAMRolesOf(user), Life: records.Life(user),
 	}
-	for _, role := range roles {
-		a.Permissions = append(a.Permissions, s.Roles[role]...)
+	for _, text := range records.values(maxSize, user) {
+		a.MaxSize, _ = strconv.ParseInt(text, 10, 64)
 	}
-	slices.SortFunc(a.Permissions, func(a, b Permission) int {
+	return a
+}
+
+func (s *State) permissionsOf(user string) (permissions []Permission) {
+	for _, role := range s.Users[user] {
+		permissions = append(permissions, s.Roles[role]...)
+	}
+	return permissions
+}
+
+func sorted(permissions []Permission) []Permission {
+	list := slices.SortedFunc(slices.Values(permissions), func(a, b Permission) int {
 		return cmp.Or(bytes.Compare(a.Key, b.Key), bytes.Compare(a.End, b.End), cmp.Compare(a.Type(), b.Type()))
 	})
-	a.Permissions = slices.CompactFunc(a.Permissions, Permission.equal)
-	return a
+	return slices.CompactFunc(list, Permission.equal)
+}
+
+// Overlap is a range that an application would share with another.
+type Overlap struct {
+	Own   Permission
+	Other string // the application
+	With  Permission
+}
+
+// Overlaps returns the ranges of other applications that an application would newly reach. It omits
+// users of all keys, which every range overlaps.
+func (s *State) Overlaps(name string, permissions []Permission) []Overlap {
+	gained := Beyond(permissions, s.Application(name).Permissions)
+	var overlaps []Overlap
+	for _, other := range s.Applications() {
+		for _, with := range other.Permissions {
+			if i := slices.IndexFunc(gained, with.Overlaps); i >= 0 && other.Name != name && !with.hasAllKeys() {
+				overlaps = append(overlaps, Overlap{gained[i], other.Name, with})
+			}
+		}
+	}
+	return overlaps
 }
 
 // IsKnown reports whether the cluster has anything of the application.

@@ -20,10 +20,11 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Life is how long a certificate is valid by default. It can outlive the permission of the role by that time.
+// Life is how long a certificate is valid by default.
 const Life = 24 * time.Hour
 
 // Issuer is the HTTP handler of a member that gives certificates to applications.
@@ -36,13 +37,8 @@ type Issuer struct {
 	Etcd     Etcd                            // with the rights of the user root
 	Endpoint func() (etcd string, err error) // client URL of the member
 	Log      zerolog.Logger
-	Register Register // nil: certificates are only logged
-}
-
-// Register keeps what the cluster knows of the certificates of its users.
-type Register interface {
-	// Issued records a certificate, and the IP address that has requested it.
-	Issued(ctx context.Context, endpoints []string, user, client string, c *x509.Certificate) error
+	// Issued is told of each certificate, for the records in etcd. It may be nil.
+	Issued func(issued.Certificate)
 }
 
 // Etcd is the part of etcd that knows who may become which user.
@@ -148,23 +144,11 @@ func (i *Issuer) certificate(ctx context.Context, client string, from io.Reader)
 	if err != nil {
 		return nil, err
 	}
-	i.record(ctx, etcd, grants.NameOf(user), client, signed)
+	if address, _, _ := net.SplitHostPort(client); i.Issued != nil {
+		i.Issued(issued.OfHost(user, address, signed, authority.SignerOf(signed), time.Now()))
+	}
 	i.Log.Info().Str("user", user).Str("session", session).Str("client", client).Str("serial", signed.SerialNumber.Text(16)).Time("not_after", signed.NotAfter).Msg("gave a certificate to an application")
 	return authority.PEM(signed), nil
-}
-
-// record only logs a failure. A full database refuses the write, and the application may need its
-// certificate to delete keys.
-func (i *Issuer) record(ctx context.Context, etcd []string, user, client string, signed *x509.Certificate) {
-	if i.Register == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, deadline/3)
-	defer cancel()
-	address, _, _ := net.SplitHostPort(client)
-	if err := i.Register.Issued(ctx, etcd, user, address, signed); err != nil {
-		i.Log.Warn().Err(err).Str("user", user).Msg("cannot record a certificate, so status may warn of the one before")
-	}
 }
 
 // wants returns the user, which may be empty, and the public key of the certificate request. Nothing else of it gets into the certificate.
@@ -239,6 +223,8 @@ func (i *Issuer) allows(records grants.Records, session, name string) (role Role
 	switch {
 	case user == "" && name == "":
 		return "", "", refuse(http.StatusForbidden, "%s is not admitted: an operator can do that with: etcd-appliance admit %s NAME --prefix PREFIX --no-user --role %[1]s", role, i.Cluster)
+	case user == "" && len(records.IAMRolesOf(records.UserFor(name))) > 0: // admit would take the other roles away
+		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance allow %s %[1]s --user %[2]s", role, name, i.Cluster)
 	case user == "":
 		return "", "", refuse(http.StatusForbidden, "%s may not become the user %s: an operator can allow it with: etcd-appliance admit %s %[2]s --role %[1]s; a new user also needs --prefix PREFIX", role, name, i.Cluster)
 	case name != "" && name != grants.NameOf(user):

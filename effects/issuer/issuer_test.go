@@ -13,7 +13,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -34,6 +33,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 	"github.com/etcd-appliance/etcd-appliance/states"
@@ -253,7 +253,7 @@ func TestIssuer_RejectsAttack(t *testing.T) {
 		"no user, and a role that is not allowed": {p.prove("batch@pod-1", ""), http.StatusForbidden, "is not admitted: an operator can do that with: etcd-appliance admit prod NAME --prefix"},
 		"no user, and the role root":              {p.prove("admin@pod-1", ""), http.StatusForbidden, "has the role root"},
 		"the user of another role":                {p.prove("app@pod-1", "app2"), http.StatusForbidden, "may not become the user app2, but only app"},
-		"a role that is not allowed":              {p.prove("batch@pod-1", "app"), http.StatusForbidden, "may not become the user app: an operator can allow it with: etcd-appliance admit prod app --role"},
+		"a role that is not allowed":              {p.prove("batch@pod-1", "app"), http.StatusForbidden, "may not become the user app: an operator can allow it with: etcd-appliance allow prod"},
 		"a role with the first letters of it":     {p.prove("ap@pod-1", "app"), http.StatusForbidden, "may not become"},
 		"a session that is named as the role":     {p.prove("batch@app", "app"), http.StatusForbidden, "may not become"},
 		"a user with the role root":               {p.prove("admin@pod-1", "admin"), http.StatusForbidden, "has the role root"},
@@ -271,26 +271,18 @@ func TestIssuer_RejectsAttack(t *testing.T) {
 	}
 }
 
-// register cannot record any certificate.
-type register struct{ issued []string }
-
-func (r *register) Issued(_ context.Context, _ []string, user, client string, _ *x509.Certificate) error {
-	r.issued = append(r.issued, user+" "+client)
-	return errors.New("etcdserver: mvcc: database space exceeded")
-}
-
 func TestIssuer_GivesCertificateWithoutNameForTheUserOfTheRole(t *testing.T) {
 	t.Parallel()
-	p, r := newPlace(t), &register{}
-	p.Register = r
+	p, recorded := newPlace(t), ""
+	p.Issued = func(c issued.Certificate) { recorded += c.Holder() }
 	p.users.records = []string{"_etcd-appliance/valid-for/app/1h0m0s"}
 	_, text := p.ask(p.prove("app@pod-1", ""))
 	c := p.certificate(text)
 	if life := time.Until(c.NotAfter).Round(10 * time.Minute); c.Subject.CommonName != "" || life != time.Hour {
 		t.Errorf("got a certificate for %q that is valid for %v, want no name and one hour", c.Subject.CommonName, life)
 	}
-	if got := strings.Join(r.issued, ","); got != "app 192.0.2.1" {
-		t.Errorf("recorded %q, want the user of the role and its address", got)
+	if recorded != "app at 192.0.2.1" {
+		t.Errorf("recorded %q, want the user of the role and its address", recorded)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 )
 
@@ -48,7 +47,7 @@ func CheckUser(name string) error {
 	switch {
 	case name == grants.Root:
 		return errors.New("the user root is for operators: get its certificate with etcd-appliance cert and the permission kms:Sign")
-	case !authority.UserName.MatchString(name):
+	case !grants.UserName.MatchString(name):
 		return fmt.Errorf("%q is not a name of 1 to 64 letters, digits, dots, hyphens, underscores and @", name)
 	}
 	return nil

@@ -85,6 +85,9 @@ func certificates(path string, read reader) (list []*x509.Certificate, err error
 	return list, nil
 }
 
+// Certificates returns all certificates in a file.
+func Certificates(path string) ([]*x509.Certificate, error) { return certificates(path, tolerant) }
+
 // Trusts returns the common names of the certificates that are trusted, in the order of the file.
 func (i *Identity) Trusts() (names []string) {
 	for _, c := range i.ca {

@@ -45,6 +45,7 @@ var checks = []Check{
 	{ID: "S16", Says: "revert overwrites no key that was written after its plan was made, also if it is repeated"},                    // see Checker.Reverting
 	{ID: "S17", Event: (*Checker).keepsOldQuorum, Says: "until an operator commits to a migration, the old members alone are a quorum, and no second cluster serves"},
 	{ID: "S18", Event: (*Checker).servesOnlyApproved, Clients: (*Checker).noteUnapproved, Says: "no application can read or write restored data that awaits an operator's approval"},
+	{ID: "S19", Clients: (*Checker).keepsAccess, Says: "access that an operator has taken away is never permitted again, also after a restore, and its watches have ended when the command succeeds; a granted read stays permitted"},
 	{ID: "S9", Says: "a daemon takes declared edges only, its decision reaches a fixed point, its reports have remedies of the runbook, and it starts with a valid configuration"}, // package world reports it
 	{ID: "C1", Before: replacesOnlyUnhealthy, After: keepsQuorum, Says: "no command takes the quorum from a cluster, and an instance is replaced only while the other healthy voters are a quorum"},
 	{ID: "C2", Before: stopsWhenHealthy, Says: "a server is stopped for an upgrade only while the other healthy voters are a quorum, every member is a started voter, they are as many as the group wants, and no alarm is raised"},
@@ -68,6 +69,7 @@ var checks = []Check{
 	{ID: "L5", Quiet: finishesUpgrade, Before: haltsForCause, Says: "an upgrade takes three minutes for each member at most, or is halted because the new server failed three times in a row"},
 	{ID: "L7", End: leavesLossAlone, Says: "after a majority of the data is lost for good, daemons change nothing, form no new cluster, and report it"},
 	{ID: "L8", Clients: (*Checker).shedsOnlyStranded, Says: "a voter without a leader sheds its clients within a minute if it reaches the other voters and they serve; no member sheds them for 30 s while it serves, or for five minutes while it can see that none does"},
+	{ID: "L9", End: settlesAccess, Says: "in a whole cluster, no watch lacks its permission, and an application can write as granted unless it exceeds its size limit"},
 	{ID: "A1", Archived: archivesExactly, Says: "the archive contains exactly what the cluster has committed: each revision once, and a gap only for revisions that etcd has compacted"},
 	{ID: "A2", Archived: overwritesNothing, Says: "no object of the archive is ever overwritten"},
 	{ID: "A3", Second: (*Checker).archivesInTime, End: archivedAtLast, Says: "everything older than 90 s can be restored, or than six minutes after a gap"},

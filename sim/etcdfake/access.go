@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -111,8 +112,8 @@ func (c *client) EnableAuth(_ context.Context, endpoints []string) error {
 		}
 		if cluster := p.disk.cluster; !cluster.enforced {
 			cluster.enforced = true
-			cluster.auth += 2 // the user and its role
-			cluster.grow(3)
+			cluster.ChangeUsers(grants.Change{Op: grants.AddUser, User: grants.Root}, grants.Change{Op: grants.GrantRole, User: grants.Root, Role: grants.Root})
+			cluster.grow(1)
 		}
 		return nil
 	})

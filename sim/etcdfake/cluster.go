@@ -54,6 +54,8 @@ type Cluster struct {
 
 	protected bool // authentication is on, and the daemons have no user
 	enforced  bool // it is on, and they log in as root
+	users     Users
+	putBytes  float64
 
 	version      states.MinorVersion
 	versionIndex uint64 // index of the entry that set it

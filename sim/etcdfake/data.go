@@ -28,6 +28,7 @@ type Data struct {
 	Leases   map[int64]int64     // the granted TTL of each, in seconds
 	Version  states.MinorVersion // of the cluster: an older server cannot read it
 	Logged   int64               `json:"-"` // how many of the revisions a member had only in its log
+	Users    *Users              `json:"-"` // nil: it has none
 }
 
 // Value is the value of a key.
@@ -278,6 +279,9 @@ func (c *Cluster) restore(data *Data, members []states.Member) {
 		world: c.world, id: c.id, token: c.token, forks: c.forks, index: 1, configs: []config{{1, now, members}}, begun: []uint64{members[0].ID},
 		history: History{restored: data}, lost: lost, compacted: data.Revision, keyed: true,
 		version: data.Version, versionIndex: 1, versionAt: now, procs: c.procs, term: c.term + 1, served: c.served,
+	}
+	if data.Users != nil {
+		c.setUsers(data.Users)
 	}
 	for _, key := range slices.Sorted(maps.Keys(data.Keys)) {
 		switch v := data.Keys[key]; {

@@ -43,5 +43,5 @@ func (c *client) Metrics(_ context.Context, endpoint string) (effects.EtcdMetric
 		return effects.EtcdMetrics{}, err
 	}
 	p.node.measure()
-	return effects.EtcdMetrics{Writes: p.node.writes}, nil
+	return effects.EtcdMetrics{Writes: p.node.writes, AuthRevision: p.disk.cluster.auth, PutBytes: p.disk.cluster.putBytes}, nil
 }

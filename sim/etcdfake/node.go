@@ -20,6 +20,8 @@ type Node struct {
 	// UnfitAfter is how long such a server runs: one that first reads gigabytes fails late.
 	UnfitAfter time.Duration
 
+	epoch states.Epoch // in the file beside the data
+
 	// Exhausted says that its server is out of file descriptors: only open connections work.
 	Exhausted bool
 

@@ -10,6 +10,7 @@ import (
 
 // process is one run of a server.
 type process struct {
+	clients   []Right // the applications' open watches
 	node      *Node
 	disk      *disk
 	start     states.StartEtcd

@@ -112,3 +112,15 @@ func deleteClaim(f *Injector, _ *world.Node, e plan.Fault) {
 	f.record(e)
 	f.world.DeleteClaim()
 }
+
+// drawAccess draws the order, and in Size the application.
+func drawAccess(f *Injector, s *plan.Random, e *plan.Fault) bool {
+	e.Size = s.Below(2)
+	return oneOf(world.Admit, world.Narrow, world.ReadOnly, world.RemoveRole, world.Dismiss, world.Leak, world.Unlimit)(f, s, e)
+}
+
+func changeAccess(f *Injector, _ *world.Node, e plan.Fault) {
+	if f.world.OrderAccess(e.What, "app"+strconv.Itoa(e.Size)) {
+		f.record(e)
+	}
+}

@@ -145,6 +145,7 @@ func init() {
 		{name: LockDeleted, at: atCommand, does: "an operator deletes the key of the join lock, right before a change of membership", share: 0.15, rate: between{0.01, 0.5}, acts: []string{"add member", "promote member"}, needs: []plan.Kind{Terminate}},
 		{name: "operator's command", at: onInstance, does: "an operator runs restore --cluster, recover or revert there, may be interrupted, and repeats it", share: 0.1, rate: between{3 * minute, 0.5 * hour}, draw: drawCommand, happen: runCommand},
 		{name: "host dies in a restore", at: onInstance, does: "an operator runs restore --cluster there, and any host dies soon after the claim has changed", share: 0.08, rate: rare, draw: drawDeathInRestore, happen: dieInRestore},
+		{name: world.AccessChanges, at: onGroup, does: "an operator admits, narrows, limits or dismisses an application, or removes one of its IAM roles", share: 0.3, rate: between{0.5 * minute, 10 * minute}, draw: drawAccess, happen: changeAccess},
 		{name: "large revision", at: onGroup, does: "a client of an archived cluster writes a revision that exceeds the response limit of a watch", share: 0.1, rate: rare, happen: writeLarge},
 		{name: "archive damaged", at: onGroup, does: "an object of the archive is emptied, cut off, or has a bit flipped", share: 0.1, rate: common, draw: drawArchiveDamage, happen: damageArchive},
 

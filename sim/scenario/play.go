@@ -146,6 +146,7 @@ func init() {
 		"alarm":       readAlarm,                                       // alarm NOSPACE | alarm history (NOSPACE because of old revisions) | alarm off
 		"delete-data": alone((*player).deleteData),                     // delete-data: one request deletes the keys that have filled the database
 		"auth":        readAuth,                                        // auth on | auth off: etcdctl auth enable, disable
+		"access":      readAccess,                                      // access dismiss shop: an order of package world for an application
 		"compact":     alone((*player).compact),                        // compact: etcdctl compact, up to the newest revision
 
 		// Disks, the network, AWS.

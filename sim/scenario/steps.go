@@ -199,6 +199,19 @@ func readKeys(words []string) (step, error) {
 }
 
 // readAuth turns etcd's authentication on or off.
+func readAccess(words []string) (step, error) {
+	orders := []string{world.Admit, world.Narrow, world.ReadOnly, world.RemoveRole, world.Dismiss, world.Leak, world.Unlimit}
+	if len(words) != 2 || !slices.Contains(orders, words[0]) {
+		return nil, fmt.Errorf("want: access ORDER NAME, with one of %q", orders)
+	}
+	return func(p *player) error {
+		if !p.world.OrderAccess(words[0], words[1]) {
+			return fmt.Errorf("no cluster with authentication serves")
+		}
+		return nil
+	}, nil
+}
+
 func readAuth(words []string) (step, error) {
 	if len(words) != 1 || words[0] != "on" && words[0] != "off" {
 		return nil, fmt.Errorf("want: auth on, auth off")

@@ -99,6 +99,7 @@ type World struct {
 
 // History is what happened that the checks cannot see in AWS or etcd.
 type History struct {
+	Access          Access
 	Restored        map[uint64]Restored      // by the ID of the cluster that has the data
 	Replaced        map[uint64]bool          // the clusters that were replaced while they had members, by an operator or a daemon
 	Confirmed       map[uint64]bool          // those of them for which an operator has confirmed that

@@ -235,6 +235,9 @@ func (c *Config) checkCertificates() error {
 		if err := c.checkCertificate("cert-file", c.TLS.Clients, "it must be for servers", server); err != nil {
 			return err
 		}
+		if err := c.checkNamesNoRoot(); err != nil {
+			return err
+		}
 	}
 	if c.TLS.ClientCertAuth || c.TLS.AgentCert != "" {
 		flag, hint := "agent-cert-file", "it must be for clients"
@@ -319,4 +322,15 @@ func (c *Config) tlsWarnings() (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// checkNamesNoRoot protects against etcd's JSON gateway, which connects with the server's certificate. A
+// request without a login would have the rights of the user in that certificate.
+func (c *Config) checkNamesNoRoot() error {
+	pair, err := c.TLS.Clients.Pair()
+	if err != nil || !c.TLS.ClientCertAuth || pair.Leaf.Subject.CommonName != "root" {
+		return err
+	}
+	return cli.WithHint(fmt.Errorf("%s: the server's certificate has the common name root, so any client could act as root through etcd's JSON gateway", c.Source("cert-file")),
+		"issue it with another common name, and give the certificate for root to --agent-cert-file")
 }

@@ -44,6 +44,7 @@ func TestConfigTLS_RejectsIncompleteOrUnusableCertificates(t *testing.T) {
 		{"cert-file=client.pem key-file=client.key trusted-ca-file=ca.pem", "flag --cert-file: " + dir + "/client.pem is not for servers", "for servers"},
 		{"cert-file=server.pem key-file=server.key trusted-ca-file=ca.pem", "flag --cert-file: " + dir + "/server.pem is not for clients", "--agent-cert-file"},
 		{"cert-file=both.pem key-file=both.key trusted-ca-file=ca.pem agent-cert-file=server.pem agent-key-file=server.key", "flag --agent-cert-file: " + dir + "/server.pem is not for clients", "for clients"},
+		{"cert-file=root.pem key-file=root.key trusted-ca-file=ca.pem client-cert-auth", "flag --cert-file: the server's certificate has the common name root", "--agent-cert-file"},
 		{"peer-cert-file=server.pem peer-key-file=server.key peer-trusted-ca-file=ca.pem", "flag --peer-cert-file: " + dir + "/server.pem is not for clients", "for both"},
 	} {
 		t.Run(tt.args, func(t *testing.T) {

@@ -44,7 +44,7 @@ func startShared(t *testing.T, minor string, args ...string) *shared {
 func iamRole(name string) string { return "arn:aws:iam::" + awsfake.AccountID + ":role/" + name }
 
 // operate runs a command on an instance, without a terminal.
-func (s *shared) operate(code int, says string, args ...string) {
+func (s *shared) operate(code int, says string, args ...string) string {
 	s.t.Helper()
 	cmd := s.on(&s.view.InService()[0], args...)
 	begun := time.Now()
@@ -53,6 +53,7 @@ func (s *shared) operate(code int, says string, args ...string) {
 	if got := cmd.ProcessState.ExitCode(); got != code || !regexp.MustCompile("(?s)"+says).Match(out) {
 		s.t.Fatalf("exit code = %d, want %d and %q", got, code, says)
 	}
+	return string(out)
 }
 
 // application is a program with an IAM role, and a directory for its certificate.
@@ -88,13 +89,18 @@ func (a *application) renew() error {
 
 func (a *application) connect(urls ...string) *clientv3.Client {
 	a.t.Helper()
-	stem := filepath.Join(a.dir, a.name)
-	identity, err := tlsfiles.Open(tlsfiles.Files{Cert: stem + ".pem", Key: stem + ".key", CA: filepath.Join(a.dir, "ca.pem")})
-	a.must(err)
-	client, err := clientv3.New(clientv3.Config{Endpoints: urls, TLS: identity.Client(""), Logger: zap.NewNop()})
+	client, err := clientv3.New(a.config(a.name, urls))
 	a.must(err)
 	a.t.Cleanup(func() { client.Close() })
 	return client
+}
+
+func (a *application) config(file string, urls []string) clientv3.Config {
+	a.t.Helper()
+	stem := filepath.Join(a.dir, file)
+	identity, err := tlsfiles.Open(tlsfiles.Files{Cert: stem + ".pem", Key: stem + ".key", CA: filepath.Join(a.dir, "ca.pem")})
+	a.must(err)
+	return clientv3.Config{Endpoints: urls, TLS: identity.Client(""), Logger: zap.NewNop()}
 }
 
 // wantAccess checks what a new connection can do with a key: nothing, "read" or "write".
@@ -257,14 +263,14 @@ func TestDismiss_LocksOutForGood(t *testing.T) {
 		late.wantAccess("/late/key", "write")
 		dash.wantAccess("/shop/key", "read")
 	}
-	s.operate(cli.ExitOK, "billing was dismissed, and returns.*late is removed", "restore", "--cluster", "--at", before, "--backup-users", "--dry-run")
+	s.operate(cli.ExitOK, "late is removed", "restore", "--cluster", "--at", before, "--backup-users", "--dry-run")
 	s.operate(cli.ExitOK, "Access +stays as it is now", "restore", "--cluster", "--at", before, "--yes")
 	s.awaitOtherCluster()
 	isUnchanged()
 
 	s.operate(cli.ExitOK, "", "etcdctl", "--yes", "del", "", "--from-key")
 	eventually(s.ctx, t, func() error {
-		got, err := clientOf(t, s.Rig, urlsOf(s.view)...).Get(s.ctx, "_etcd-appliance/issued/late")
+		got, err := clientOf(t, s.Rig, urlsOf(s.view)...).Get(s.ctx, "_etcd-appliance/issued/late/", clientv3.WithPrefix())
 		if err == nil && len(got.Kvs) == 0 {
 			return errors.New("the record of a certificate is still lost")
 		}

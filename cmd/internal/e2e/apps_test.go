@@ -19,7 +19,9 @@ func (e *plainEtcd) grant(name string, permissions ...grants.Permission) {
 	e.t.Helper()
 	etcd := etcdv3.New(etcdv3.Config{Attempt: 10 * time.Second, Change: 30 * time.Second})
 	defer etcd.Close()
-	if err := etcd.Apply(e.t.Context(), []string{e.url}, new(grants.State).Grant(name, permissions)...); err != nil {
+	plan := new(grants.State).Plan(time.Now())
+	plan.Grant(name, permissions)
+	if err := etcd.Apply(e.t.Context(), []string{e.url}, plan.Changes()...); err != nil {
 		e.t.Fatal(err)
 	}
 }
@@ -68,8 +70,8 @@ func TestApps_CountsKeysOfEachApplication(t *testing.T) {
 
 			text := wantOutput(t, []string{"apps", "--endpoints", e.url},
 				`\AAuthentication is disabled`,
-				`^billing +45000 +879 KiB +read and write /billing/ +2099-01-02 03:04 UTC +1234abcd `,
-				`^dash +100 +2 KiB +read /billing/449 `,
+				`^billing +45000 +879 KiB +0 +read and write /billing/ +2099-01-02 03:04 UTC +1234abcd `,
+				`^dash +100 +2 KiB +0 +read /billing/449 `,
 				`^\(none\) +3 +48 B `, `^\(daemons\) +1 `, `^\(total\) +45004 `, `prefixes: /old/ `)
 			object := wantOutput(t, []string{"apps", "--json", "--endpoints", e.url},
 				`\A\{"enforced":false,`, `"prefix":"/billing/",[^}]*"write":true`,

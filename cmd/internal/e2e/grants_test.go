@@ -60,14 +60,15 @@ func TestGrants_ChangeOneApplicationAndCountEachRemoval(t *testing.T) {
 					}
 				}
 				plan := func(s *grants.State) []grants.Change {
-					changes := s.FinishDismissals(name)
+					p := s.Plan(time.Now())
+					p.FinishDismissals()
 					if app := s.Application(name); len(wanted) > 0 {
-						return append(changes, s.Grant(name, wanted)...)
+						p.Grant(name, wanted)
 					} else if app.Exists {
 						dismissed[app.User] = true
-						return s.Dismiss(name)
+						p.Dismiss(name)
 					}
-					return changes
+					return p.Changes()
 				}
 				first := plan(before)
 				g.apply(first[:random.IntN(len(first)+1)]...)
@@ -110,7 +111,9 @@ func TestGrants_ImportTheKeysOnce(t *testing.T) {
 		}
 	}
 	check("before the import")
-	g.apply(g.state().Import()...)
+	plan := g.state().Plan(time.Now())
+	plan.Import()
+	g.apply(plan.Changes()...)
 	g.put(allowed+role, "other")
 	g.put(allowed+role+"-restored", "app")
 	check("after other keys have come back")

@@ -59,15 +59,29 @@ func Start(pid, port int, own netip.Addr) (stop func(), err error) {
 
 // Reset resets the open connections to a port of a process once, except those from some addresses.
 // It does not spare a [Dialer], because any client can mark its packets.
-func Reset(pid, port int, spared []netip.Addr) (err error) {
+func Reset(pid, port int, spared []netip.Addr) error {
+	return eachConnection(pid, port, func(peer netip.Addr, fd int) {
+		if !slices.Contains(spared, peer) {
+			reset(fd)
+		}
+	})
+}
+
+// Peers returns the address of each open connection to a port of a process.
+func Peers(pid, port int) (peers []netip.Addr, err error) {
+	err = eachConnection(pid, port, func(peer netip.Addr, _ int) { peers = append(peers, peer) })
+	return peers, err
+}
+
+func eachConnection(pid, port int, f func(peer netip.Addr, fd int)) (err error) {
 	s := &shedder{pid: pid, port: port}
 	if s.pidfd, err = unix.PidfdOpen(pid, 0); err != nil {
 		return os.NewSyscallError("pidfd_open", err)
 	}
 	defer s.close()
 	return s.eachSocket(func(_ string, fd int) error {
-		if peer, err := unix.Getpeername(fd); err == nil && !slices.Contains(spared, addressOf(peer).Addr()) {
-			reset(fd)
+		if peer, err := unix.Getpeername(fd); err == nil {
+			f(addressOf(peer).Addr(), fd)
 		}
 		return nil
 	})

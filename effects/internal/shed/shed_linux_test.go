@@ -2,6 +2,7 @@ package shed
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -78,5 +79,28 @@ func TestStart_ResetsOnlyClientsUntilStopped(t *testing.T) {
 		for range 20 {
 			expect("afterwards", connect(t, c.from, c.to)(), nil)
 		}
+	}
+}
+
+func TestPeers_ListsOpenConnections(t *testing.T) {
+	listener, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	server := netip.MustParseAddrPort(listener.Addr().String())
+	client, err := net.DialTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}, net.TCPAddrFromAddrPort(server))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	accepted, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer accepted.Close()
+	peers, err := Peers(os.Getpid(), int(server.Port()))
+	if got := fmt.Sprint(peers); err != nil || got != "[127.0.0.9]" {
+		t.Errorf("got %s, %v", got, err)
 	}
 }

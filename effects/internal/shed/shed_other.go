@@ -12,3 +12,6 @@ func Start(int, int, netip.Addr) (stop func(), err error) { return nil, errors.E
 
 // Reset fails likewise.
 func Reset(int, int, []netip.Addr) error { return errors.ErrUnsupported }
+
+// Peers fails likewise.
+func Peers(int, int) ([]netip.Addr, error) { return nil, errors.ErrUnsupported }

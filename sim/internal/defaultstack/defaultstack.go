@@ -62,6 +62,7 @@ func Alarms() []Alarm {
 		{"archive-stale", "ArchiveAge", "Minimum", greater, 120, 5, "breaching", true},
 		{"standing-report", "Problems", "Maximum", greater, 0, 10, "notBreaching", false},
 		{"restored", "Restored", "Maximum", greater, 0, 1, "notBreaching", false},
+		{"database-filling", "Filling", "Maximum", greater, 0, 1, "notBreaching", false},
 		{"certificate-expires", "Expiring", "Maximum", greater, 0, 1, "notBreaching", false},
 	}
 }

@@ -178,7 +178,7 @@ func (a *application) raisesAlarm(t *testing.T) {
 
 // logsInWithPassword is a client of the JSON gateway, which refuses a certificate with a name.
 func (a *application) logsInWithPassword(t *testing.T) {
-	out := a.types(t, "", 0, "valid for 30 days", "admit web --password --days 30 --role "+applicationRole+" --stack apps")
+	out := a.types(t, "", 0, "valid for 30 days", "admit web --password --yes --days 30 --role "+applicationRole+" --stack apps")
 	_, password, _ := strings.Cut(strings.TrimSpace(out), "ETCDCTL_USER=web:")
 	a.onHost(t, "renews it every 8 hours.*exit 0", printedLine(t, out, "etcd-appliance cert"))
 	a.onHost(t, "^active\nexit 0", "systemctl is-active etcd-certificate-client.timer")

@@ -123,7 +123,7 @@ func Start(ctx context.Context, o Options) (*Rig, error) {
 		return nil, errors.Join(err, r.Cloud.Close())
 	}
 	r.Watcher = clusterview.New(clusterview.Target{
-		Groups: r.groups(), DNS: r.Cloud.DNS(), Cluster: o.Group, Zone: o.Zone, Bucket: o.Bucket, S3: r.s3(),
+		Groups: r.groups(), DNS: r.Cloud.DNS(), Cluster: o.Group, Zone: o.Zone, Bucket: o.Bucket, S3: r.S3(),
 		V2: o.V2, TLS: r.options.TLS, ClientPort: o.ClientPort, PeerPort: o.PeerPort,
 	})
 	watch, stop := context.WithCancel(context.Background())
@@ -301,7 +301,8 @@ func (r *Rig) createZone(ctx context.Context) error {
 }
 
 // s3 returns a client that uses buckets in the path, because this cloud has no host names for them.
-func (r *Rig) s3() *s3.Client {
+// S3 returns the operator's client.
+func (r *Rig) S3() *s3.Client {
 	return s3.NewFromConfig(r.AWS(localcloud.Harness), func(o *s3.Options) { o.UsePathStyle = true })
 }
 
@@ -310,7 +311,7 @@ func (r *Rig) createBuckets(ctx context.Context) error {
 		if !wanted {
 			continue
 		}
-		_, err := r.s3().CreateBucket(ctx, &s3.CreateBucketInput{
+		_, err := r.S3().CreateBucket(ctx, &s3.CreateBucketInput{
 			Bucket: &name, CreateBucketConfiguration: &s3types.CreateBucketConfiguration{LocationConstraint: s3types.BucketLocationConstraintEuCentral1},
 		})
 		if err != nil {

@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -15,8 +16,11 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // Application is what an operator admits.
@@ -24,15 +28,21 @@ type Application struct {
 	Certificate
 	// Prefixes and ReadPrefixes are the whole grant. Without any, the application keeps what it has.
 	Prefixes, ReadPrefixes []string
-	ReadOnly               bool        // Prefixes grant no writes either
-	Enforce                bool        // it enables authentication
-	Role                   issuer.Role // empty: it gets a certificate
+	ReadOnly               bool // Prefixes grant no writes either
+	Enforce                bool // it enables authentication
+	// Roles are all IAM roles of the application. Without any, it keeps those that it has.
+	Roles   []issuer.Role
+	MaxSize *int64 // nil: the limit stays; 0: there is none
 	// PublicKey is the DER key to certify, if the private key is on another machine. See
 	// [Application.AdmitThrough].
-	PublicKey    []byte
-	GetsPassword bool
-	// PasswordHash replaces the password of the user. See [Application.NewPassword].
-	PasswordHash []byte
+	PublicKey        []byte
+	WantsFiles       bool // the command line names a directory
+	GetsPassword     bool // unless it has one
+	ReplacesPassword bool
+	Journal          Journal
+
+	// Password is set once a new one works.
+	Password string
 }
 
 // Unenforced says what follows while authentication is disabled.
@@ -59,15 +69,6 @@ func WarnOfPatterns(w io.Writer, prefixes []string) {
 	}
 }
 
-// ParseRole is [issuer.ParseRole] for a flag.
-func ParseRole(text string) (issuer.Role, error) {
-	role, err := issuer.ParseRole(text)
-	if err != nil {
-		return "", config.Refuse("is not the ARN of an IAM role", "use a value such as arn:aws:iam::123456789012:role/app")
-	}
-	return role, nil
-}
-
 // Check returns a usage error unless the application can be admitted.
 func (a *Application) Check() error {
 	if err := issuer.CheckUser(a.User); err != nil {
@@ -86,90 +87,198 @@ func (a *Application) Check() error {
 				"give the application its own prefix, such as /"+a.User+"/"))
 		}
 	}
-	if a.Role != "" {
+	if len(a.Roles) > 0 {
 		return a.checkLife()
 	}
 	return a.Certificate.Check()
 }
 
+// admitting is one run of admit.
+type admitting struct {
+	*Application
+	*change
+	before       grants.Application
+	certificates []issued.Certificate
+	hasPassword  states.Fact // unknown also if the command does not depend on it
+	password     string      // empty: none is set
+}
+
+// observe returns why nothing may be changed, or what the change depends on.
+func (a *Application) observe(ctx context.Context, etcd *cluster.Etcd) (*admitting, error) {
+	c, err := beginChange(ctx, etcd)
+	if err != nil {
+		return nil, err
+	}
+	r := &admitting{Application: a, change: c, before: c.repaired.Application(a.User), hasPassword: states.No}
+	if r.certificates, err = ReadCertificates(ctx, etcd, c.repaired); err != nil {
+		return nil, err
+	}
+	if r.before.Exists {
+		r.hasPassword = states.Unknown
+	}
+	if r.before.Exists && (a.NoUser || len(a.Roles) > 0) {
+		if r.hasPassword, err = etcd.HasPassword(ctx, etcd.Endpoints, r.before.User); err != nil {
+			return nil, fmt.Errorf("check whether %s has a password: %w", a.User, err)
+		}
+	}
+	if a.ReplacesPassword || (a.GetsPassword && (r.hasPassword == states.No || c.preview(r.fill).Retires(a.User))) {
+		r.password = rand.Text()
+	}
+	return r, nil
+}
+
+// check returns why nothing may be changed.
+func (r *admitting) check() error {
+	isEnforced := r.repaired.IsEnforced
+	switch {
+	case r.before.IsRoot:
+		return cli.WithHint(fmt.Errorf("the user %s has the root role, which cannot be granted to applications", r.User), "choose another name")
+	case !r.before.Exists && len(r.permissions()) == 0:
+		return cli.UsageError(cli.WithHint(fmt.Errorf("the user %s is new, and needs a prefix", r.User), "add --prefix /"+r.User+"/"))
+	case r.NoUser && !r.GetsPassword && isEnforced && r.hasPassword == states.No:
+		return cli.WithHint(errors.New("with authentication, a certificate without a user has no access: nothing was changed"), "use --password instead of --no-user")
+	case r.MaxSize != nil && *r.MaxSize > 0 && !isEnforced && !r.Enforce:
+		return cli.WithHint(errors.New("without authentication, no write can be stopped: nothing was changed"), "add --enforce")
+	}
+	return r.checkRolesAreFree(r.repaired)
+}
+
+// fill adds all changes but the enforcement. Removals of IAM roles come first, because they can replace the user.
+func (r *admitting) fill(plan *grants.Plan) {
+	for _, role := range r.before.IAMRoles {
+		if len(r.Roles) > 0 && !slices.Contains(r.Roles, issuer.Role(role)) {
+			plan.Disallow(role)
+		}
+	}
+	switch {
+	case r.password == "":
+	case r.before.Exists:
+		plan.SetPassword(r.User, r.password, r.hasPassword == states.Yes && !plan.Retires(r.User))
+	default:
+		plan.AddUser(r.User, r.password)
+	}
+	if list := r.permissions(); len(list) > 0 {
+		plan.Grant(r.User, list)
+	}
+	if r.MaxSize != nil {
+		plan.SetMaxSize(r.User, *r.MaxSize)
+	}
+	if len(r.Roles) > 0 || (r.Life != 0 && len(r.before.IAMRoles) > 0 && !r.isCertified()) {
+		plan.SetLife(r.User, cmp.Or(r.Life, r.before.Life, roleLife))
+	}
+	for _, role := range r.Roles {
+		plan.Allow(string(role), r.User)
+	}
+}
+
+// isCertified reports whether the command signs a certificate. An application that has a way to get
+// one gets no other, unless the command line asks for that.
+func (r *admitting) isCertified() bool {
+	hasCertificate := slices.ContainsFunc(r.certificates, func(c issued.Certificate) bool { return c.User == r.User })
+	switch {
+	case len(r.Roles) > 0:
+		return false
+	case r.WantsFiles || r.PublicKey != nil || !r.before.Exists:
+		return true
+	}
+	return len(r.before.IAMRoles) == 0 && (!hasCertificate || r.Life != 0)
+}
+
 // Admit makes the changes, and prints the resulting access and the client's settings. Remarks begin
 // with #, so that a shell can read the output.
 func (a *Application) Admit(ctx context.Context, etcd *cluster.Etcd, out io.Writer) error {
-	before, err := ReadGrants(ctx, etcd)
+	r, err := a.observe(ctx, etcd)
+	if err == nil {
+		err = r.check()
+	}
 	if err != nil {
 		return err
 	}
-	if err := a.checkUser(ctx, etcd, before); err != nil {
-		return err
-	}
-	former := before.Application(a.User)
-	a.etcdUser = former.User
-	err = a.admit(ctx, etcd, before, out)
-	if err != nil && !former.IsKnown() {
-		return errors.Join(err, a.undo(ctx, etcd))
+	err = r.admit(ctx, out)
+	if err != nil && !r.before.IsKnown() {
+		return errors.Join(err, r.undo(ctx))
 	}
 	return err
 }
 
 // undo deletes a new user. It has no certificate, so its name stays free.
-func (a *Application) undo(ctx context.Context, etcd *cluster.Etcd) error {
+func (r *admitting) undo(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	state, err := etcd.Grants(ctx, etcd.Endpoints)
+	state, err := r.etcd.Grants(ctx, r.etcd.Endpoints)
 	if err == nil {
-		err = etcd.Apply(ctx, etcd.Endpoints, state.Forget(a.etcdUser)...)
+		plan := state.Plan(time.Now())
+		plan.Forget(r.User)
+		err = r.etcd.Apply(ctx, r.etcd.Endpoints, plan.Changes()...)
+		recordChange(r.Journal, state, plan.After)
 	}
 	if err != nil {
-		return fmt.Errorf("the user %s may be left, which etcd-appliance dismiss removes: %w", a.etcdUser, err)
+		return fmt.Errorf("the user %s may be left, which etcd-appliance dismiss removes: %w", r.before.User, err)
 	}
+	r.Password = ""
 	return nil
 }
 
-func (a *Application) admit(ctx context.Context, etcd *cluster.Etcd, before *grants.State, out io.Writer) error {
-	after, err := a.grant(ctx, etcd, before)
+func (r *admitting) admit(ctx context.Context, out io.Writer) error {
+	after, err := r.grant(ctx)
 	if err != nil {
 		return err
 	}
-	app := after.Application(a.User)
+	app := after.Application(r.User)
+	r.etcdUser = app.User
 	remark(out, describeResult(&app, after))
-	if after.IsEnforced && a.takesAway(before) {
-		seen, err := lockOut(ctx, etcd, after, "correct what etcd-appliance status shows, and the daemons complete the change")
+	r.remarkOnSharing(ctx, after, out)
+	if r.GetsPassword && r.password == "" {
+		remark(out, "Its password is unchanged. To set a new one, add --new-password.")
+	}
+	if r.takesAway(after) {
+		seen, err := r.lockOut(ctx, after, "correct what etcd-appliance status shows, and the daemons complete the change")
+		if err == nil {
+			err = r.awaitSnapshot(ctx, after)
+		}
 		if err != nil {
 			return err
 		}
-		remark(out, seen)
+		if seen != "" {
+			remark(out, seen)
+		}
 	}
-	c := etcd.Config
-	a.signed = func(certificate *x509.Certificate) {
-		RemarkOnRecord(out, etcd.Certificates().Add(ctx, a.Record(certificate)))
+	c := r.etcd.Config
+	r.signed = func(certificate *x509.Certificate) {
+		RemarkOnRecord(out, r.etcd.Certificates().Add(ctx, r.Record(certificate)))
 	}
 	switch {
-	case a.Role != "":
-		a.printRoleStep(ctx, c, &app, out)
+	case len(r.Roles) > 0:
+		r.printRoleStep(ctx, c, &app, out)
+		return nil
+	case !r.isCertified():
 		return nil
 	case !c.HasAuthority():
 		remark(out, "This cluster has no CA key. Give the application a certificate of your own CA with the common name "+app.User+", or a password.")
 		return nil
-	case a.PublicKey != nil:
-		return a.printCertificate(ctx, c, out)
+	case r.PublicKey != nil:
+		return r.printCertificate(ctx, c, out)
 	}
-	return a.certify(ctx, c, out)
+	return r.certify(ctx, c, out)
 }
 
-// checkUser returns why nothing may be changed.
-func (a *Application) checkUser(ctx context.Context, etcd *cluster.Etcd, state *grants.State) error {
-	switch app := state.Application(a.User); {
-	case app.IsRoot:
-		return cli.WithHint(fmt.Errorf("the user %s has the root role, which cannot be granted to applications", a.User), "choose another name")
-	case !app.Exists && len(a.permissions()) == 0:
-		return cli.UsageError(cli.WithHint(fmt.Errorf("the user %s is new, and needs a prefix", a.User), "add --prefix /"+a.User+"/"))
+// takesAway reports whether the command has left a record of a removal, or has enabled authentication.
+func (r *admitting) takesAway(after *grants.State) bool {
+	return len(after.Records().Removals().Without(r.repaired.Records())) > 0 || after.IsEnforced != r.Before.IsEnforced
+}
+
+// isolatesFrom is the first minor whose members one transaction cannot set apart (etcd issue 18667).
+var isolatesFrom = states.MinorVersion{Major: 3, Minor: 7}
+
+func (r *admitting) remarkOnSharing(ctx context.Context, after *grants.State, out io.Writer) {
+	if r.before.Exists || len(after.Applications()) < 2 {
+		return
 	}
-	if a.GetsPassword {
-		if err := checkTakesHash(ctx, etcd); err != nil {
-			return err
+	for _, s := range clusterview.Probe(ctx, r.etcd, clusterview.At(r.etcd.Endpoints[0])) {
+		if minor := s.Version.MinorOf(); s.Responds() && minor.Less(isolatesFrom) {
+			remark(out, fmt.Sprintf("warning: on etcd %s, one application can make the members' data differ. A shared cluster needs %s.", minor, isolatesFrom))
 		}
 	}
-	return a.checkRoleIsFree(state)
 }
 
 // permissions returns the grant of the command line.
@@ -184,56 +293,24 @@ func (a *Application) permissions() []grants.Permission {
 	return list
 }
 
-// wanted returns the permissions that the application has afterwards.
-func (a *Application) wanted(state *grants.State) []grants.Permission {
-	if list := a.permissions(); len(list) > 0 {
-		return list
-	}
-	return state.Application(a.User).Permissions
-}
-
-// lost returns the permissions that the application has now, and not afterwards.
-func (a *Application) lost(state *grants.State) []grants.Permission {
-	return grants.Beyond(state.Application(a.User).Permissions, a.wanted(state))
-}
-
-// takesAway reports whether the daemons will disconnect the clients. To them, a first password looks like
-// the replacement of one.
-func (a *Application) takesAway(before *grants.State) bool {
-	return len(a.lost(before)) > 0 || a.Enforce && !before.IsEnforced || a.GetsPassword || len(before.FinishDismissals(a.User)) > 0
-}
-
-// changes returns all changes but the password and the enforcement.
-func (a *Application) changes(state *grants.State) []grants.Change {
-	changes := state.FinishDismissals(a.User)
-	if list := a.permissions(); len(list) > 0 {
-		changes = append(changes, state.Grant(a.User, list)...)
-	}
-	if a.Role != "" {
-		life := cmp.Or(a.Life, state.Application(a.User).Life, roleLife)
-		changes = slices.Concat(changes, state.SetLife(a.User, life), state.Allow(string(a.Role), a.User))
-	}
-	return changes
-}
-
 // grant changes etcd's users and roles, and returns the result.
-func (a *Application) grant(ctx context.Context, etcd *cluster.Etcd, before *grants.State) (*grants.State, error) {
-	after, err := change(ctx, etcd, before, a.changes(before))
+func (r *admitting) grant(ctx context.Context) (*grants.State, error) {
+	after, err := r.apply(ctx, r.Journal, r.fill)
 	if err != nil {
 		return nil, err
 	}
-	if a.PasswordHash != nil {
-		if err := etcd.SetPassword(ctx, etcd.Endpoints, a.etcdUser, a.PasswordHash); err != nil {
-			return nil, cli.WithHint(fmt.Errorf("set the password: %w", err), "run the command again")
-		}
+	r.Password = r.password
+	if r.password != "" {
+		r.Journal(r.User + " has a new password")
 	}
-	if !a.Enforce || after.IsEnforced {
+	if !r.Enforce || after.IsEnforced {
 		return after, nil
 	}
-	if err := etcd.EnableAuth(ctx, etcd.Endpoints); err != nil {
+	if err := r.etcd.EnableAuth(ctx, r.etcd.Endpoints); err != nil {
 		return nil, cli.WithHint(fmt.Errorf("enable authentication: %w", err), "run the command again")
 	}
-	return ReadGrants(ctx, etcd)
+	r.Journal("authentication is enabled")
+	return ReadGrants(ctx, r.etcd)
 }
 
 // describeResult says what an application can do now.
@@ -242,8 +319,11 @@ func describeResult(app *grants.Application, state *grants.State) string {
 	if !state.IsEnforced {
 		text = fmt.Sprintf("The user %s is set up to %s.\n%s", app.User, describe(app.Permissions), strings.TrimSpace(Unenforced))
 	}
+	if app.MaxSize > 0 {
+		text += "\nIts writes are stopped while it has more than " + describeSize(app.MaxSize) + "."
+	}
 	if app.User != app.Name {
-		text += fmt.Sprintf("\nAn earlier %s was dismissed, so this one has another name in etcd and in its certificates.", app.Name)
+		text += fmt.Sprintf("\nAn earlier user %s was dismissed, so this one has another name in etcd and in its certificates.", app.Name)
 	}
 	return text
 }

@@ -19,7 +19,7 @@ const roleLife = 30 * 24 * time.Hour
 // CheckRole returns an error if a stack with these settings cannot admit the application's IAM role.
 func (a *Application) CheckRole(c *config.Config) error {
 	switch {
-	case a.Role == "":
+	case len(a.Roles) == 0:
 		return nil
 	case !c.HasAuthority():
 		return cli.WithHint(errors.New("this cluster has no CA key, so it issues no certificates: nothing was changed"), "omit --role")
@@ -30,25 +30,23 @@ func (a *Application) CheckRole(c *config.Config) error {
 	return nil
 }
 
-// checkRoleIsFree protects another program on the same machines, whose renewal would end.
-func (a *Application) checkRoleIsFree(state *grants.State) error {
-	other := grants.NameOf(state.Records().UserOf(string(a.Role)))
-	if a.Role == "" || other == "" || other == a.User {
-		return nil
+// checkRolesAreFree protects another program on the same machines, whose renewal would end.
+func (a *Application) checkRolesAreFree(state *grants.State) error {
+	for _, role := range a.Roles {
+		if other := grants.NameOf(state.Records().UserOf(string(role))); other != "" && other != a.User {
+			other = cli.Quote(cli.Escaped(other))
+			return cli.WithHint(fmt.Errorf("%s already gets certificates for the user %s, and a role has one user: nothing was changed", role, other),
+				fmt.Sprintf("give %s its own role, or admit its prefixes for the user %s; if that is retired, first run etcd-appliance dismiss %[2]s", a.User, other))
+		}
 	}
-	other = cli.Quote(cli.Escaped(other))
-	return cli.WithHint(fmt.Errorf("%s already gets certificates for the user %s, and a role has one user: nothing was changed", a.Role, other),
-		fmt.Sprintf("give %s its own role, or admit its prefixes for the user %s; if that is retired, first run etcd-appliance dismiss %[2]s", a.User, other))
+	return nil
 }
 
 // printRoleStep prints the step for the application's machine.
 func (a *Application) printRoleStep(ctx context.Context, c *config.Config, app *grants.Application, out io.Writer) {
-	for _, other := range app.IAMRoles {
-		if other != string(a.Role) {
-			remark(out, cli.Escaped(other)+" still gets certificates for that user too.")
-		}
+	for _, role := range a.Roles {
+		remark(out, fmt.Sprintf("%s gets certificates for that user, each valid for %s.", role, describeLife(app.Life)))
 	}
-	life := app.Life
 	from := clusterAddress(ctx, c)
 	if port := c.TLS.CertificatePort; port != 0 && port != usualPort {
 		from += fmt.Sprintf(":%d", port)
@@ -56,11 +54,10 @@ func (a *Application) printRoleStep(ctx context.Context, c *config.Config, app *
 	if c.ClientPort != usualClientPort {
 		from += fmt.Sprintf(" --client-port %d", c.ClientPort)
 	}
-	remark(out, fmt.Sprintf(`%s gets certificates for that user, each valid for %s.
-
+	remark(out, fmt.Sprintf(`
 Next, on each machine of the application, install etcd-appliance and run as root:
   etcd-appliance cert %s --from %s %s --dir /etc/%s --install
 Add --owner USER if the application is not root, and --restart UNIT if it reads its files only at startup.
 For a pod, a task or another account, see `+docs.Pages+`clients.md#install-the-certificate`,
-		a.Role, describeLife(life), a.userFlag(), from, keyFlags(ctx, c), a.User))
+		a.userFlag(), from, keyFlags(ctx, c), a.User))
 }

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,7 +23,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
@@ -31,6 +31,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
@@ -40,6 +41,9 @@ const usualPort, usualClientPort = 2382, 2379
 
 // signedLife is how long a certificate that an operator signs is valid by default.
 const signedLife = 90 * 24 * time.Hour
+
+// rootLife is short, because only a rotation of the CA key ends a certificate for root earlier.
+const rootLife = 24 * time.Hour
 
 // Certificate is the files of a client.
 type Certificate struct {
@@ -82,7 +86,7 @@ type Written struct {
 // Check returns a usage error unless the files can be written.
 func (f *Certificate) Check() error {
 	switch {
-	case f.User != "" && !authority.UserName.MatchString(f.User):
+	case f.User != "" && !grants.UserName.MatchString(f.User):
 		return cli.UsageError(cli.WithHint(fmt.Errorf("flag --user: %q is not a valid file name", f.User), "use up to 64 letters, digits, dots, hyphens, underscores and @"))
 	case datadir.HasCertificates(f.Dir):
 		return cli.UsageError(cli.WithHint(fmt.Errorf("the files in %s belong to the daemon, which would lose its certificates", f.Dir), "change to another directory, or set --dir"))
@@ -254,6 +258,9 @@ func (f *Certificate) sign(ctx context.Context, c *config.Config, public crypto.
 		return nil, nil, f.explainDenial(ctx, c, err)
 	}
 	leaf := &authority.Leaf{User: f.commonName(), Life: cmp.Or(f.Life, signedLife)}
+	if f.User == grants.Root {
+		leaf.Life = cmp.Or(f.Life, rootLife)
+	}
 	if leaf.User == "" {
 		leaf.Owner = "a client without a user" // some programs reject an empty subject
 	} else {
@@ -275,6 +282,9 @@ func (f *Certificate) explainDenial(ctx context.Context, c *config.Config, err e
 	answer, isAnswer := errors.AsType[smithy.APIError](err)
 	if !isAWS || !isAnswer || operation.Operation() != "Sign" || answer.ErrorCode() != "AccessDeniedException" {
 		return err
+	}
+	if f.User == grants.Root {
+		return cli.WithHint(err, "only the cluster's instances and its operator may sign: use the stack's OperatorRole, or etcd-appliance etcdctl")
 	}
 	words := f.User
 	if f.commonName() == "" {
@@ -311,12 +321,12 @@ func (f *Certificate) fetch(ctx context.Context, c *config.Config, private crypt
 	client := issuer.Client{}
 	client.Host, client.Port = f.issuer()
 	if _, given := c.Sources["trusted-ca-file"]; given {
-		known, err := authority.Read(c.TLS.Clients.CA)
+		known, err := tlsfiles.Certificates(c.TLS.Clients.CA)
 		if err != nil {
 			return nil, nil, err
 		}
 		client.Trusts = func(shown *x509.Certificate) error {
-			if !shown.Equal(known) {
+			if !slices.ContainsFunc(known, shown.Equal) {
 				return fmt.Errorf("the member's CA certificate does not match %s", c.TLS.Clients.CA)
 			}
 			return nil

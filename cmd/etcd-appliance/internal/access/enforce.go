@@ -33,15 +33,19 @@ type Grants struct {
 	Unmapped []string // IAM roles whose user does not exist, as "ROLE (USER)"
 	Nameless []string // users whose newest certificate does not name them
 
-	User        string              // the application's, in etcd
-	Wanted      []grants.Permission // its whole grant afterwards
-	Lost        []grants.Permission
-	Had         []grants.Permission
-	IsNew       bool // the user does not exist yet
-	HadRole     bool
-	Overlaps    []grants.Overlap
-	IsUnchanged bool   // it has its grant and its IAM role already
-	CA          []byte // the certificate of the CA for clients, in DER, if the query has run on an instance
+	User       string              // the application's, in etcd
+	Wanted     []grants.Permission // its whole grant afterwards
+	Lost       []grants.Permission
+	Had        []grants.Permission
+	IsNew      bool // the user does not exist yet
+	HadRoles   []string
+	HadMaxSize int64
+	Removal    Removal
+	// SetsPassword says that the user gets a password, and NeedsNoFiles that it gets no certificate.
+	SetsPassword, NeedsNoFiles bool
+	Overlaps                   []grants.Overlap
+	IsUnchanged                bool   // it has all that the command line names
+	CA                         []byte // the certificate of the CA for clients, in DER, if the query has run on an instance
 }
 
 type enforcedUser struct {
@@ -60,18 +64,22 @@ func (a *Application) Query(c *cluster.Cluster) relay.Query[Grants] {
 		if err != nil {
 			return Grants{}, err
 		}
-		state, err := ReadGrants(ctx, etcd)
+		r, err := a.observe(ctx, etcd)
+		if err == nil {
+			err = r.check()
+		}
 		if err != nil {
 			return Grants{}, err
 		}
+		state, plan := r.repaired, r.preview(r.fill)
+		after := plan.After.Application(a.User)
 		g := Grants{
-			IsEnforced: state.IsEnforced, User: state.Application(a.User).User, Wanted: a.wanted(state), Lost: a.lost(state),
-			Overlaps: state.Overlaps(a.User, a.permissions()), IsUnchanged: len(a.changes(state)) == 0,
+			IsEnforced: state.IsEnforced, User: after.User, Wanted: after.Permissions, Lost: grants.Beyond(r.before.Permissions, after.Permissions),
+			Had: r.before.Permissions, IsNew: !r.before.Exists, HadRoles: r.before.IAMRoles, HadMaxSize: r.before.MaxSize,
+			Removal: removalIn(plan, a.User, r.certificates), SetsPassword: r.password != "", NeedsNoFiles: !r.isCertified(),
+			Overlaps: state.Overlaps(a.User, a.permissions()), IsUnchanged: plan.IsEmpty(),
 		}
-		app := state.Application(a.User)
-		g.Had = app.Permissions
-		g.IsNew = !app.Exists
-		g.HadRole = slices.Contains(app.IAMRoles, string(a.Role))
+		g.Removal.HasPassword = r.hasPassword == states.Yes && !g.SetsPassword
 		if ca, err := authority.Read(etcd.Config.TLS.Clients.CA); err == nil && etcd.Config.HasAuthority() {
 			g.CA = ca.Raw
 		}
@@ -107,10 +115,10 @@ func (a *Application) findLockedOut(ctx context.Context, etcd *cluster.Etcd, sta
 
 // findStrandedCertificates adds the certificates that the cluster knows of, and that select no user.
 func (a *Application) findStrandedCertificates(ctx context.Context, etcd *cluster.Etcd, state *grants.State, g *Grants) error {
-	list, err := etcd.Certificates().List(ctx)
+	list, err := ReadCertificates(ctx, etcd, state)
 	for i := range list {
 		switch c, app := &list[i], state.Application(list[i].User); {
-		case c.User == a.User:
+		case c.User == a.User || c.User == grants.Root:
 		case c.NoUser:
 			g.Nameless = append(g.Nameless, c.User)
 		case !app.IsKnown():
@@ -120,6 +128,8 @@ func (a *Application) findStrandedCertificates(ctx context.Context, etcd *cluste
 	if a.NoUser && !a.GetsPassword {
 		g.Nameless = append(g.Nameless, a.User)
 	}
+	g.Nameless = slices.Compact(slices.Sorted(slices.Values(g.Nameless)))
+	g.Unmapped = slices.Compact(slices.Sorted(slices.Values(g.Unmapped)))
 	return err
 }
 
@@ -219,7 +229,9 @@ func describeKeys(u *enforcedUser) string {
 }
 
 // NeedsConfirmation reports whether the grant takes access away, or reaches another application's keys.
-func (g *Grants) NeedsConfirmation() bool { return len(g.Lost)+len(g.Overlaps) > 0 }
+func (g *Grants) NeedsConfirmation() bool {
+	return len(g.Lost)+len(g.Overlaps)+len(g.Removal.IAMRoles) > 0 || g.Removal.Disconnects || (g.SetsPassword && !g.IsNew)
+}
 
 // ShowPlan shows what [Application.Admit] changes for the application itself.
 func (a *Application) ShowPlan(t *ui.Terminal, g *Grants) {
@@ -232,12 +244,16 @@ func (a *Application) ShowPlan(t *ui.Terminal, g *Grants) {
 	for _, o := range g.Overlaps {
 		t.Show("Shares", "%s overlaps %s of %s", o.Own.Describe(cli.Readable), o.With.Describe(cli.Readable), cli.Escaped(o.Other))
 	}
-	if a.Role != "" {
-		t.Show("Allows", "%s, which then gets certificates for %s", a.Role, g.User)
+	for _, role := range a.Roles {
+		t.Show("Allows", "%s, which then gets certificates for %s", role, a.User)
 	}
-	if a.GetsPassword {
-		t.Show("Replaces", "the password of %s", g.User)
+	if a.MaxSize != nil && *a.MaxSize != g.HadMaxSize {
+		t.Show("Limits", "the size of its keys to %s", cmp.Or(describeSize(*a.MaxSize), "the cluster's quota"))
 	}
+	if g.SetsPassword {
+		t.Show("Sets", "a new password for %s; no earlier one works afterwards", g.User)
+	}
+	g.Removal.show(t)
 }
 
 // RecordChanges is [Application.ShowPlan] for --json.
@@ -246,8 +262,19 @@ func (a *Application) RecordChanges(t *ui.Terminal, g *Grants) {
 		t.Does(plan.Add, "user", g.User)
 	}
 	recordGrants(t, slices.Concat(g.Had, g.Lost), g.Wanted)
-	if a.Role != "" && !g.HadRole {
-		t.Sets("iam_role", string(a.Role), "", a.User)
+	for _, role := range a.Roles {
+		if !slices.Contains(g.HadRoles, string(role)) {
+			t.Sets("iam_role", string(role), "", a.User)
+		}
+	}
+	for _, role := range g.Removal.IAMRoles {
+		t.Sets("iam_role", role, a.User, "")
+	}
+	if a.MaxSize != nil {
+		t.Sets("max_size", a.User, describeSize(g.HadMaxSize), describeSize(*a.MaxSize))
+	}
+	if g.SetsPassword && !g.IsNew {
+		t.Does(plan.Modify, "password", g.User)
 	}
 	if a.Enforce && !g.IsEnforced {
 		t.Sets("authentication", "cluster", "off", "on")

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/base64"
@@ -11,13 +12,14 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/authority"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 )
 
 // Record returns what the cluster is to know of a certificate that an operator has signed.
 func (f *Certificate) Record(c *x509.Certificate) issued.Certificate {
-	record := issued.Certificate{User: f.User, NoUser: f.commonName() == "", Issued: time.Now(), NotAfter: c.NotAfter, Key: issued.KeyOf(c)}
+	record := issued.Certificate{User: f.User, NoUser: f.commonName() == "", Issued: time.Now(), NotAfter: c.NotAfter, Key: issued.KeyID(authority.SignerOf(c)), EtcdUser: f.etcdUser}
 	if f.User == "" {
 		record.User = issued.Nameless
 	}
@@ -33,6 +35,11 @@ func Recording(record *issued.Certificate, c *cluster.Cluster) relay.Query[struc
 		if err != nil {
 			return struct{}{}, err
 		}
+		records, err := etcd.Records(ctx, etcd.Endpoints)
+		if err != nil {
+			return struct{}{}, err
+		}
+		record.EtcdUser = cmp.Or(record.EtcdUser, records.UserFor(record.User))
 		return struct{}{}, etcd.Certificates().Add(ctx, *record)
 	}}
 }

@@ -17,13 +17,9 @@ import (
 
 // AdmitThrough is [Application.Admit] without a route to the cluster. relay runs the same command
 // on an instance, with more flags. The private key never leaves this machine.
-func (a *Application) AdmitThrough(ctx context.Context, c *config.Config, out io.Writer, relay func(out io.Writer, flags ...string) error) error {
-	var flags []string
-	if a.PasswordHash != nil {
-		flags = []string{"--password-hash=" + base64.StdEncoding.EncodeToString(a.PasswordHash)}
-	}
-	if a.Role != "" || !c.HasAuthority() {
-		return relay(out, flags...)
+func (a *Application) AdmitThrough(ctx context.Context, c *config.Config, g *Grants, out io.Writer, relay func(out io.Writer, flags ...string) error) error {
+	if !a.WritesFiles(g) || !c.HasAuthority() {
+		return relay(out)
 	}
 	a.signElsewhere = func(public crypto.PublicKey) (certificate, ca *x509.Certificate, err error) {
 		der, err := x509.MarshalPKIXPublicKey(public)
@@ -31,7 +27,7 @@ func (a *Application) AdmitThrough(ctx context.Context, c *config.Config, out io
 			return nil, nil, err
 		}
 		var output bytes.Buffer
-		err = relay(&output, append(flags, "--public-key="+base64.StdEncoding.EncodeToString(der))...)
+		err = relay(&output, "--public-key="+base64.StdEncoding.EncodeToString(der))
 		remarks, _, _ := bytes.Cut(output.Bytes(), []byte("-----BEGIN"))
 		fmt.Fprintf(out, "%s", remarks)
 		if err != nil {
@@ -70,7 +66,7 @@ func parsePair(text []byte) (certificate, ca *x509.Certificate, err error) {
 // CheckDir returns an error if this machine could not keep the certificate that an instance is about to
 // sign. The instance would not learn of that, and keep the new user.
 func (a *Application) CheckDir(g *Grants) error {
-	if a.Role != "" || g.CA == nil {
+	if !a.WritesFiles(g) || g.CA == nil {
 		return nil
 	}
 	ca, err := x509.ParseCertificate(g.CA)
@@ -87,4 +83,9 @@ func (a *Application) CheckDir(g *Grants) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return nil
+}
+
+// WritesFiles reports whether the command writes a certificate. An instance is not told of the directory.
+func (a *Application) WritesFiles(g *Grants) bool {
+	return len(a.Roles) == 0 && (a.WantsFiles || !g.NeedsNoFiles)
 }

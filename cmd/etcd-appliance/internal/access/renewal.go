@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 )
 
 // usualInterval is how often a timer requests a certificate. It suits the 24 hours that a role gets

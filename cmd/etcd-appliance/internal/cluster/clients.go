@@ -6,9 +6,9 @@ import (
 	"crypto/tls"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive/etcdclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
@@ -68,8 +68,8 @@ func (c *Cluster) dialWithin(timeout time.Duration, identity *tls.Config, endpoi
 }
 
 // Certificates returns the records of the applications' certificates.
-func (e *Etcd) Certificates() *issued.Records {
-	return &issued.Records{Etcd: e, Endpoints: e.Endpoints}
+func (e *Etcd) Certificates() *effects.Issued {
+	return &effects.Issued{Etcd: e, Endpoints: e.Endpoints}
 }
 
 // KeyspaceAt returns the keys of one member.

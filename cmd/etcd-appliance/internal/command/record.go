@@ -23,10 +23,11 @@ import (
 // record is the pair of events of a command that changes its cluster. The command never depends on
 // them: it may be the repair during an outage.
 type record struct {
-	logGroup string
-	command  string
-	started  chan error
-	outcome  string // the command's effect on the data
+	logGroup   string
+	command    string
+	started    chan error
+	outcome    string // the command's effect on the data
+	hasChanged bool
 }
 
 // RecordIn records the start of a command that changes something, and later its end. Without a log
@@ -52,9 +53,28 @@ func (c *Call) recordEnd(ctx context.Context, err error) {
 	unrecorded := <-r.started
 	if unrecorded == nil {
 		code, line := endOf(ctx, err, c.publicLine()+r.outcome)
+		if code == events.Failed && r.hasChanged {
+			code = events.Incomplete
+		}
 		unrecorded = r.add(ctx, code, line)
 	}
 	c.warnUnrecorded(unrecorded)
+}
+
+// RecordChange adds a change that is in force to the event of the command's end.
+func (c *Call) RecordChange(text string) {
+	if c.record != nil {
+		c.record.outcome += " (" + text + ")"
+		c.record.hasChanged = true
+	}
+}
+
+// RecordAlone records what a command has done that changes nothing in its cluster.
+func (c *Call) RecordAlone(ctx context.Context, logGroup, text string) {
+	if logGroup != "" {
+		r := &record{logGroup: logGroup, command: strings.Join(c.path(), " ")}
+		c.warnUnrecorded(r.add(ctx, events.Ended, c.publicLine()+" ("+text+")"))
+	}
 }
 
 // endOf returns how a command line has ended, and its text for the event.
@@ -102,6 +122,9 @@ func (c *Call) End(o operation.Outcome, err error) error {
 	case len(o.Missing) > 0:
 		c.record.outcome = " (" + strings.Join(o.Missing, "; ") + ")"
 	}
+	if c.record != nil {
+		c.record.hasChanged = o.Changed
+	}
 	if o.Awaits {
 		return errors.New("the restored data is not approved")
 	}
@@ -117,7 +140,9 @@ func (c *Call) publicLine() string {
 	words = append(words, c.PublicWords...)
 	c.Command.Flags().Visit(func(f *pflag.Flag) {
 		if cli.Public.IsOn(f) {
-			words = append(words, "--"+f.Name, f.Value.String())
+			for _, value := range valuesOf(f) {
+				words = append(words, "--"+f.Name, value)
+			}
 		} else if f.NoOptDefVal != "" && f.Value.String() == f.NoOptDefVal && !f.Hidden {
 			words = append(words, "--"+f.Name)
 		}

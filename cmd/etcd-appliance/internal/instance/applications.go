@@ -9,37 +9,13 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-const (
-	issuedEvery = 10 * time.Second // so that status soon shows a renewal
-	alarmEvery  = 30 * time.Second // while the alarm lacks the text of a warning
-)
-
-// watchIssued publishes the applications' certificates until ctx ends.
-func watchIssued(ctx context.Context, c *config.Config, etcd *etcdv3.Etcd, board *status.Board) {
-	var keeper issued.Keeper
-	every(ctx, issuedEvery, func(ctx context.Context) {
-		s := board.Latest()
-		if s == nil || !s.TakesClients(board.Now()) {
-			return
-		}
-		endpoint, err := ownEndpoint(c)
-		if err != nil {
-			return
-		}
-		// The control loop reports a member that cannot be read or written, and the last list still holds.
-		records := &issued.Records{Etcd: etcd, Endpoints: []string{endpoint}}
-		if list, err := keeper.List(ctx, records, s.Decision.To == states.LeadingHousekeeping); err == nil {
-			board.Issued(list)
-		}
-	})
-}
+// alarmEvery is the time between two attempts to put a text into an alarm.
+const alarmEvery = 30 * time.Second
 
 // explainAlarm has the leader's daemon log each new warning, and put it into the cluster's alarm.
 func explainAlarm(ctx context.Context, c *config.Config, board *status.Board, log zerolog.Logger) {

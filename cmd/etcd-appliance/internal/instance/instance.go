@@ -30,6 +30,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
 	"github.com/etcd-appliance/etcd-appliance/effects/hostmemory"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -113,42 +114,22 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		return err
 	}
 	world := whole.Effects
-	whole.Turned = server.Turned
+	whole.Turned = func(facts *states.Observation, d *states.Decision) {
+		board.Issued(world.Certificates())
+		server.Turned(facts, d)
+	}
 	board.Busy, server.Copies = world.Busy, copiesIn(dir)
 	_, board.Port, _ = net.SplitHostPort(c.StatusAddress)
 	board.Others = &status.Surveyor{Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, Etcd: etcd, Limit: time.Second, Sent: board.StoredStatuses}
 	r := &reloader{load: load, world: world, log: log, dir: c.EtcdDir}
 	go r.watch(watching, c, inbox)
 	renewal.whenReady(watching, func() { certificatesOf(&c.TLS).watch(watching, board, log) })
-	if c.StatusAddress != "" && !c.DryRun { // the address belongs to the daemon that runs next to a dry run
-		go server.Serve(watching, c.StatusAddress, log.With().Str("component", "status").Logger())
-	}
-	if c.HealthAddress != "" && !c.DryRun {
-		go server.ServeHealth(watching, c.HealthAddress, log.With().Str("component", "status").Logger())
-	}
-	if !c.DryRun {
-		go guardAccess(watching, &c, v3, process, board, log.With().Str("component", "access").Logger())
-	}
-	if c.HasAuthority() && !c.DryRun {
-		go watchIssued(watching, &c, v3, board)
-		go explainAlarm(watching, &c, board, log.With().Str("component", "certificates").Logger())
-	}
-	if c.LogGroup != "" && !c.DryRun {
-		go announceProblems(watching, board, log.With().Str("component", "cloudwatch").Logger())
-	}
-	if c.TLS.CertificatePort != 0 && c.HasAuthority() && !c.DryRun {
-		renewal.whenReady(watching, func() {
-			clients := &awsclient.Clients{Called: server.Called}
-			issueCertificates(watching, &c, clients, log.With().Str("component", "certificates").Logger())
-		})
-	}
 	if len(c.Join) > 0 {
 		go probeExisting(watching, &c, board)
 	}
-	if c.SignalStack != "" && !c.DryRun {
-		go signalStack(watching, c.SignalStack, c.LogGroup != "", board, log)
-	}
-	if !c.DryRun {
+	if !c.DryRun { // the addresses and the alarms belong to the daemon that runs next to a dry run
+		noteIssued := func(certificate issued.Certificate) { post(watching, inbox, func() { world.NoteIssued(certificate) }) }
+		startServices(watching, servicesOf(&c, server, renewal, noteIssued), log)
 		go listen(watching, asked, signals, inbox, world, r.read)
 	}
 	if err := decide(ctx, c.DryRun, whole.Agent, inbox); err != nil {
@@ -200,14 +181,8 @@ func decide(ctx context.Context, dryRun bool, a *agent.Agent, inbox chan func())
 // listen converts signals to facts until ctx ends. If a stop signal arrived before the channel was
 // registered, asked has already ended.
 func listen(ctx, asked context.Context, signals <-chan os.Signal, inbox chan<- func(), world *effects.Effects, reload func() (deliver func())) {
-	deliver := func(f func()) {
-		select {
-		case inbox <- f:
-		case <-ctx.Done():
-		}
-	}
 	stop := func(why string) {
-		deliver(func() { world.RequestShutdown("the daemon was asked to stop (" + why + ")") })
+		post(ctx, inbox, func() { world.RequestShutdown("the daemon was asked to stop (" + why + ")") })
 	}
 	over := asked.Done()
 	for {
@@ -219,7 +194,7 @@ func listen(ctx, asked context.Context, signals <-chan os.Signal, inbox chan<- f
 			stop(context.Cause(asked).Error())
 		case s := <-signals:
 			if s == syscall.SIGHUP {
-				deliver(reload())
+				post(ctx, inbox, reload())
 				continue
 			}
 			stop(s.String())
@@ -250,11 +225,15 @@ func spawner(ctx context.Context, inbox chan<- func()) effects.Spawn {
 		go func() {
 			bounded, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			deliver := work(bounded)
-			select {
-			case inbox <- deliver:
-			case <-ctx.Done():
-			}
+			post(ctx, inbox, work(bounded))
 		}()
+	}
+}
+
+// post has the control loop run a function, unless ctx ends first.
+func post(ctx context.Context, inbox chan<- func(), f func()) {
+	select {
+	case inbox <- f:
+	case <-ctx.Done():
 	}
 }

@@ -3,7 +3,6 @@ package instance
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"strconv"
@@ -11,24 +10,23 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
-	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 )
 
 // issueCertificates gives certificates to applications until ctx ends. It shares no client with the
 // control loop, so it cannot delay a decision.
-func issueCertificates(ctx context.Context, c *config.Config, clients *awsclient.Clients, log zerolog.Logger) {
+func issueCertificates(ctx context.Context, c *config.Config, clients *awsclient.Clients, note func(issued.Certificate), log zerolog.Logger) {
 	etcd := newClient(c.TLS.LateClient())
 	defer etcd.Close()
 	handler := &issuer.Issuer{
 		Cluster: cmp.Or(c.ClusterName, "CLUSTER"),
 		STS:     clients.STS, KMS: clients, Key: c.TLS.SigningKey(), CA: c.TLS.Clients.CA, Etcd: etcd, Log: log,
-		Endpoint: func() (string, error) { return ownEndpoint(c) }, Register: register{etcd.Etcd},
+		Endpoint: func() (string, error) { return ownEndpoint(c) }, Issued: note,
 	}
 	told := ""
 	for {
@@ -46,15 +44,6 @@ func issueCertificates(ctx context.Context, c *config.Config, clients *awsclient
 		case <-time.After(5 * time.Second):
 		}
 	}
-}
-
-// register implements [issuer.Register].
-type register struct{ etcd *etcdv3.Etcd }
-
-func (r register) Issued(ctx context.Context, endpoints []string, user, client string, c *x509.Certificate) error {
-	return (&issued.Records{Etcd: r.etcd, Endpoints: endpoints}).Add(ctx, issued.Certificate{
-		User: user, NoUser: c.Subject.CommonName == "", Issued: time.Now(), NotAfter: c.NotAfter, Client: client, Key: issued.KeyOf(c),
-	})
 }
 
 // ownEndpoint returns the client URL of this instance's member.

@@ -50,7 +50,7 @@ func outside(c config.Config, server *web.Server, log zerolog.Logger) effects.Op
 			}
 			return err
 		},
-		Regions: connect.Regions(&c, server.Called), SecurityGroup: c.PeerSecurityGroup, IsDryRun: c.DryRun, MeasuresSpeed: true,
+		Regions: connect.Regions(&c, server.Called), SecurityGroup: c.PeerSecurityGroup, IsDryRun: c.DryRun, MeasuresSpeed: true, FollowsAccess: true,
 	}
 	if c.HasAuthority() {
 		o.Key = c.TLS.AuthorityKey

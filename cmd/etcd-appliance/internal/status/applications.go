@@ -6,7 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
+	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -14,7 +16,7 @@ import (
 // Manager returns only 24,000 characters.
 const MostIssued = 10
 
-// Issued publishes the applications' certificates, in the order of [issued.Records.List]. Any
+// Issued publishes the applications' certificates, in the order of [issued.In]. Any
 // goroutine may call it. The list must not change afterwards.
 func (b *Board) Issued(list []issued.Certificate) { b.issued.Store(&list) }
 
@@ -32,6 +34,7 @@ func (b *Board) firstIssued(now time.Time, trust states.Trust) []issued.Certific
 	var due, old, others []issued.Certificate
 	for _, c := range b.ClientCertificates() {
 		switch {
+		case c.User == grants.Root:
 		case needsRenewal(&c, now, trust):
 			due = append(due, c)
 		case c.Key != signerOf(trust):
@@ -70,10 +73,34 @@ func (s *Status) trust() states.Trust { return states.Trust(strings.Join(s.CAKey
 func (s *Status) ExpiryWarnings() (list []string) {
 	for i := range s.ClientCertificates {
 		if c := &s.ClientCertificates[i]; needsRenewal(c, s.At, s.trust()) {
-			list = append(list, c.Warning(s.At, s.Cluster, s.trust()))
+			list = append(list, warningOf(c, s.At, s.Cluster, s.trust()))
 		}
 	}
 	return list
+}
+
+// warningOf names the user, and the commands that end the warning. It only changes at the expiry and
+// with the trusted keys, because each new text notifies the alarm's recipients.
+func warningOf(c *issued.Certificate, now time.Time, cluster string, trust states.Trust) string {
+	user, flag, unit := cli.Quote(c.User), "--user "+cli.Quote(c.User), issued.Unit(c.User)
+	if c.NoUser {
+		flag, unit = "--no-user", issued.Unit("")
+	}
+	expiry := c.NotAfter.UTC().Format(time.DateTime) + " UTC"
+	state, cause := "expires at "+expiry, "its renewal has stopped: "
+	switch {
+	case !now.Before(c.NotAfter):
+		state = "has expired at " + expiry
+	case c.IsRejected(trust):
+		state, cause = "is from a CA key that the cluster does not trust", "to renew it "
+	}
+	renew := fmt.Sprintf("to renew it, run etcd-appliance cert %s %s in the directory of its files", cli.Quote(cluster), flag)
+	end := "if it is no longer used, run etcd-appliance dismiss " + cli.Quote(cluster) + " " + user
+	if c.Client != "" {
+		renew = fmt.Sprintf("%son %s, run systemctl restart %s, or read the log of its sidecar; if that host has several, systemctl list-timers --all %s names their units",
+			cause, c.Client, cli.Quote(unit), cli.Quote(unit+"*"))
+	}
+	return fmt.Sprintf("a certificate of the user %s %s: %s; %s", user, state, renew, end)
 }
 
 // Applications returns the certificates in the newest status, which has at most [MostIssued].
@@ -105,15 +132,21 @@ func (v *Survey) judgeApplications() {
 // IsWhole reports whether the cluster itself is healthy, whatever its applications need, and whatever
 // gap its archive has. It is what a change of the cluster requires, and waits for.
 func (v *Survey) IsWhole() bool {
-	isOfCluster := func(p problem) bool { return !p.ofApplication && p.Code != states.ArchiveGap }
+	isOfCluster := func(p problem) bool {
+		return !p.ofApplication && p.Code != states.ArchiveGap && p.Code != states.ApplicationStopped
+	}
 	return v.Healthy || (len(v.found) > 0 && !slices.ContainsFunc(v.found, isOfCluster))
 }
 
 // applicationsLine says until when each application can connect.
 func (v *Survey) applicationsLine() string {
-	var list []string
+	var list, named []string
 	s := v.newestReady()
 	for _, c := range s.ClientCertificates {
+		if slices.Contains(named, c.User) { // its most urgent host is the first
+			continue
+		}
+		named = append(named, c.User)
 		text := c.User + " has a certificate until " + c.NotAfter.UTC().Format(time.DateOnly)
 		switch {
 		case c.IsRejected(s.trust()):
@@ -123,7 +156,7 @@ func (v *Survey) applicationsLine() string {
 		}
 		list = append(list, text)
 	}
-	if len(list) == MostIssued {
+	if len(s.ClientCertificates) == MostIssued {
 		list = append(list, "...")
 	}
 	return strings.Join(list, ", ")
@@ -141,7 +174,7 @@ func (v *Survey) rotationNotice() string {
 	var waiting []string
 	for _, c := range s.ClientCertificates {
 		if c.Key != signer {
-			waiting = append(waiting, c.User)
+			waiting = append(waiting, c.Holder())
 		}
 	}
 	if len(s.ClientCertificates) == MostIssued && s.ClientCertificates[MostIssued-1].Key != signer {

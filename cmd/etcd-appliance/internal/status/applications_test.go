@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 

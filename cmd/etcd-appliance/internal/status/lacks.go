@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcd-appliance/etcd-appliance/docs"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // lacks returns a note for each protection that the cluster runs without. They are not problems,
@@ -39,8 +40,13 @@ func (v *Survey) lacksArchive() bool {
 	return len(v.Members) > 0 && !isArchived
 }
 
-// Enforced publishes whether authentication is enabled. Any goroutine may call it.
-func (b *Board) Enforced(isEnforced bool) { b.enforced.Store(&isEnforced) }
+// authentication returns whether that is enabled; nil if it is unknown.
+func (s *Snapshot) authentication() *bool {
+	if is := s.Facts.Access.Handled.IsEnforced; is != states.Unknown {
+		return new(is == states.Yes)
+	}
+	return nil
+}
 
 // lacksAuthentication is false as soon as one daemon has seen it enabled.
 func (v *Survey) lacksAuthentication() bool {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/docs"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -46,4 +47,36 @@ func (v *Survey) notices() (list []string) {
 		}
 	}
 	return append(list, v.lacks()...)
+}
+
+// Denied is what a member has refused for lack of a permission.
+type Denied struct {
+	// The applications whose writes it has denied.
+	Writers []string `json:"writers,omitempty"`
+	// True if it has denied reads. etcd does not say whose.
+	Reads bool `json:"reads,omitempty"`
+	// The applications with an IAM role that were connected to it at the last denied read.
+	Connected []string `json:"connected,omitempty"`
+}
+
+// denialShown is for how long a denial is shown.
+const denialShown = 5 * time.Minute
+
+func (s *Snapshot) denied() *Denied {
+	f, d := &s.Facts, &Denied{}
+	if f.Process.Denied != nil {
+		for _, denial := range *f.Process.Denied {
+			if f.Now.Sub(denial.At) < denialShown {
+				d.Writers = append(d.Writers, grants.NameOf(denial.User))
+			}
+		}
+	}
+	d.Writers = slices.Compact(d.Writers)
+	if f.Now.Sub(f.Access.DeniedReads) < denialShown {
+		d.Reads, d.Connected = true, f.Access.Suspects
+	}
+	if len(d.Writers) == 0 && !d.Reads {
+		return nil
+	}
+	return d
 }

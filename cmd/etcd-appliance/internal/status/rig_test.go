@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/statustest"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects/tlsfiles"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )

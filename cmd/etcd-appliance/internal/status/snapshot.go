@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -82,7 +82,6 @@ type Board struct {
 	latest       atomic.Pointer[Snapshot]
 	certificates atomic.Pointer[[]Certificate]
 	issued       atomic.Pointer[[]issued.Certificate]
-	enforced     atomic.Pointer[bool]
 	unreachable  atomic.Pointer[[]string]
 	decisions    []LoggedDecision // only for the loop; replaced and never changed, because snapshots share it
 	survey       surveyCache

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -93,11 +93,13 @@ type Status struct {
 	Migration *Migration `json:"migration,omitempty"`
 	// The last client whose TLS handshake with this member failed. It is shown for 10 minutes.
 	Rejected *Rejected `json:"rejected,omitempty"`
+	// The requests that this member has denied in the last five minutes.
+	Denied *Denied `json:"denied,omitempty"`
 
 	// The CA keys that this member trusts, as the beginnings of their IDs. The first one signs.
 	// There are two during a rotation.
 	CAKeys []string `json:"caKeys,omitempty"`
-	// The newest certificates of the ten applications that need renewal first.
+	// The ten certificates of applications that need renewal first.
 	ClientCertificates []issued.Certificate `json:"clientCertificates,omitempty"`
 
 	// The certificates that this instance presents or trusts. Empty without TLS.

@@ -31,6 +31,8 @@ type Vitals struct {
 	// The number of applications whose certificate is due for renewal. It is sent only if there are
 	// any, and otherwise costs nothing.
 	Expiring int `json:",omitempty"`
+	// 1 if the database is nearly full, or can be full within minutes. It is sent only then.
+	Filling int `json:",omitempty"`
 	// The age of the latest recovery point, in seconds. Only the leader sends it.
 	ArchiveAge *float64 `json:",omitempty"`
 }
@@ -47,6 +49,9 @@ func (b *Board) Vitals(s *Snapshot) Vitals {
 		Problems: len(s.problems(own, now)),
 		Restored: countTrue(restored),
 		Expiring: len(own.Here.ExpiryWarnings()),
+		Filling: countTrue(slices.ContainsFunc(s.Decision.Reports, func(r states.Report) bool {
+			return r.Code == states.DatabaseFilling || r.Code == states.DatabaseNearlyFull
+		})),
 	}
 	if f.Archive.Running && !f.Archive.Complete.IsZero() {
 		v.ArchiveAge = new(now.Sub(f.Archive.Complete).Round(time.Second).Seconds())

@@ -26,7 +26,7 @@ func Servers(t *testing.T, minors ...string) string {
 	return dir
 }
 
-// Certificates returns a directory with the authorities ca and other-ca, and certificates of ca: both, server, client and expired.
+// Certificates returns a directory with the authorities ca and other-ca, and certificates of ca: both, root, server, client and expired.
 func Certificates(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -44,7 +44,7 @@ func Certificates(t *testing.T) (dir string) {
 		}
 	}
 	for name, c := range map[string]pki.Certificate{
-		"both": {}, "server": {Uses: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}, "client": {Uses: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}},
+		"both": {}, "root": {}, "server": {Uses: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}, "client": {Uses: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}},
 		"expired": {NotAfter: time.Now().Add(-time.Hour)},
 	} {
 		c.Name = name

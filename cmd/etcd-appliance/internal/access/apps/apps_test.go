@@ -11,9 +11,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -74,24 +74,24 @@ func textOf(t *testing.T, state *grants.State) string {
 }
 
 func TestReport_ShowsEachApplicationAndCountsEachKey(t *testing.T) {
-	const want = `APPLICATION  KEYS  SIZE   ACCESS                    CERTIFICATE EXPIRES             CA KEY                  IAM ROLES
-admin        12    491 B  everything (role root)    -                               -                       -
-backup       12    491 B  read all keys             -                               -                       -
-batch        0     0 B    no etcd user              2027-01-04 12:00 UTC (EXPIRED)  -                       -
-billing      2     120 B  read and write /billing/  2027-04-05 12:00 UTC            aaaa1111                arn:one
-                          read /billing/open/                                                               arn:two
-dash         2     27 B   read /billing/open/       -                               -                       -
-                          write the key /lock
-web          0     0 B    no grant                  -                               -                       -
-web          1     50 B   read and write "/web\n/"  2027-04-05 12:00 UTC            bbbb2222 (NOT TRUSTED)  -
-(none)       8     314 B  outside all prefixes
-(daemons)    1     40 B   _etcd-appliance/
+	const want = `APPLICATION  KEYS  SIZE   WRITES/S  ACCESS                    CERTIFICATE EXPIRES             CA KEY                  IAM ROLES
+admin        12    491 B  0         everything (role root)    -                               -                       -
+backup       12    491 B  0         read all keys             -                               -                       -
+batch        0     0 B    0         no etcd user              2027-01-04 12:00 UTC (EXPIRED)  -                       -
+billing      2     120 B  0         read and write /billing/  2027-04-05 12:00 UTC            aaaa1111                arn:one
+                                    read /billing/open/                                                               arn:two
+dash         2     27 B   0         read /billing/open/       -                               -                       -
+                                    write the key /lock
+web          0     0 B    0         no grant                  -                               -                       -
+web          1     50 B   0         read and write "/web\n/"  2027-04-05 12:00 UTC            bbbb2222 (NOT TRUSTED)  -
+(none)       8     314 B            outside all prefixes
+(daemons)    1     40 B             _etcd-appliance/
 (total)      13    531 B
 
 Largest outside all prefixes: /b/ (60 B), "\xff/" (13 B), /c/ (12 B).
 batch needs a new certificate. To see how to renew it, run: etcd-appliance status
 billing overlaps dash. Shared keys count for each.
-web was dismissed, but its user still exists. To delete it, run: etcd-appliance etcdctl user delete web
+web was dismissed, and the leader is about to delete its user.
 web needs a new certificate. To see how to renew it, run: etcd-appliance status
 `
 	if got := textOf(t, sharedCluster()); got != want {

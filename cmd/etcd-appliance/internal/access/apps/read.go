@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
@@ -21,7 +22,7 @@ func Read(ctx context.Context, etcd *cluster.Etcd) (*Report, error) {
 		return nil, err
 	}
 	const hint = "check etcd-appliance status, and run the command again"
-	certificates, err := etcd.Certificates().List(ctx)
+	certificates, err := access.ReadCertificates(ctx, etcd, state)
 	if err != nil {
 		return nil, cli.WithHint(err, hint)
 	}
@@ -31,7 +32,12 @@ func Read(ctx context.Context, etcd *cluster.Etcd) (*Report, error) {
 	}
 	report := newReport(state, certificates, from.Trust)
 	ui.WaitsFor(ctx, "the keys from "+from.ClientURL)
-	if err := report.count(ctx, etcd.KeyspaceAt(from.ClientURL)); err != nil {
+	var unsampled error
+	var sampling sync.WaitGroup
+	sampling.Go(func() { unsampled = report.sampleWrites(ctx, etcd, from.ClientURL) })
+	err = report.count(ctx, etcd.KeyspaceAt(from.ClientURL))
+	sampling.Wait()
+	if err := cmp.Or(err, unsampled); err != nil {
 		return nil, cli.WithHint(fmt.Errorf("read the keys from %s: %w", from.ClientURL, err), hint)
 	}
 	return report, nil

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -16,6 +16,8 @@ type Report struct {
 	// True if authentication is enabled. Otherwise no grant is enforced: every client can use
 	// all keys.
 	IsEnforced bool `json:"enforced"`
+	// True if etcd has denied a read in the last five minutes.
+	DeniesReads bool `json:"deniesReads,omitempty"`
 	// The applications, by name.
 	Applications []Application `json:"applications"`
 	// The keys outside all grants. A grant of all keys does not count here.
@@ -42,16 +44,35 @@ type Application struct {
 	Grants []Grant `json:"grants"`
 	// The IAM roles that may request its certificates.
 	IAMRoles []string `json:"iamRoles"`
-	// Its newest certificate. Omitted if the cluster knows none.
+	// Its certificate that is due first. Omitted if the cluster knows none.
 	Certificate *issued.Certificate `json:"certificate,omitempty"`
 	// True if the cluster no longer trusts the CA key of that certificate.
 	IsRejected bool `json:"certificateRejected,omitempty"`
+	// The newest certificate of each of its hosts, and the newest that an operator has signed.
+	Certificates []issued.Certificate `json:"certificates,omitempty"`
+	// The size of its writable keys above which its writes are stopped, in bytes. Omitted without a limit.
+	MaxSize int64 `json:"maxSize,omitempty"`
+	// True if it has exceeded that size, and cannot write.
+	IsStopped bool `json:"stopped,omitempty"`
+	// How fast the keys that it may write were changed while the command ran.
+	Writes Rate `json:"writes"`
+	// `writes` if etcd has denied one of its writes in the last five minutes. `perhaps reads` if etcd
+	// has denied a read while the application was connected: etcd does not say whose read.
+	Denied string `json:"denied,omitempty"`
 	// The keys in its grants. A key in the grants of several applications counts for each.
 	Usage Usage `json:"usage"`
 	// The applications whose grants overlap its own, apart from grants of all keys.
 	Overlaps []string `json:"overlaps,omitempty"`
 
 	permissions []grants.Permission
+}
+
+// Rate is the speed of changes.
+type Rate struct {
+	// Puts and deletions per second.
+	Keys float64 `json:"keysPerSecond"`
+	// The size of their keys and values, per second.
+	Bytes float64 `json:"bytesPerSecond"`
 }
 
 // Grant is access to a range of keys.
@@ -87,9 +108,13 @@ func newReport(state *grants.State, certificates []issued.Certificate, trust sta
 	for i := range list {
 		app := newApplication(&list[i])
 		app.IsDismissed = records.IsDismissed(list[i].User)
-		at := slices.IndexFunc(certificates, func(c issued.Certificate) bool { return c.User == app.Name })
-		if at >= 0 && !app.IsDismissed { // the record is by name, and belongs to the user that is next
-			app.Certificate = &certificates[at]
+		for _, c := range certificates {
+			if c.User == app.Name && !app.IsDismissed { // the record is by name, and belongs to the user that is next
+				app.Certificates = append(app.Certificates, c)
+			}
+		}
+		if len(app.Certificates) > 0 {
+			app.Certificate = new(slices.MinFunc(app.Certificates, func(a, b issued.Certificate) int { return a.DueUnder(trust).Compare(b.DueUnder(trust)) }))
 			app.IsRejected = app.Certificate.IsRejected(trust)
 		}
 		r.Applications = append(r.Applications, app)
@@ -101,7 +126,7 @@ func newReport(state *grants.State, certificates []issued.Certificate, trust sta
 func newApplication(from *grants.Application) Application {
 	app := Application{
 		Name: from.Name, IsRoot: from.IsRoot, Grants: []Grant{},
-		IAMRoles: append([]string{}, from.IAMRoles...), permissions: from.Permissions,
+		IAMRoles: append([]string{}, from.IAMRoles...), MaxSize: from.MaxSize, IsStopped: from.IsStopped, permissions: from.Permissions,
 	}
 	if from.Exists {
 		app.User = from.User

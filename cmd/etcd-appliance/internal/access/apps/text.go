@@ -3,6 +3,7 @@ package apps
 import (
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -23,7 +24,7 @@ func (r *Report) Write(out io.Writer, now time.Time) error {
 		heading = "GRANT (NOT ENFORCED)"
 		text.WriteString(access.Unenforced + "\n")
 	}
-	rows := [][]string{{"APPLICATION", "KEYS", "SIZE", heading, "CERTIFICATE EXPIRES", "CA KEY", "IAM ROLES"}}
+	rows := [][]string{{"APPLICATION", "KEYS", "SIZE", "WRITES/S", heading, "CERTIFICATE EXPIRES", "CA KEY", "IAM ROLES"}}
 	for i := range r.Applications {
 		rows = append(rows, r.Applications[i].rows(now)...)
 	}
@@ -54,7 +55,7 @@ func table(rows [][]string) string {
 
 // The columns that only applications fill.
 const (
-	accessColumn = iota + 3
+	accessColumn = iota + 4
 	expiryColumn
 	keyColumn
 	roleColumn
@@ -63,13 +64,20 @@ const (
 
 func (u Usage) row(name, about string) []string {
 	row := make([]string, columns)
-	copy(row, []string{name, strconv.FormatUint(u.Keys, 10), status.Size(u.Bytes), about})
+	copy(row, []string{name, strconv.FormatUint(u.Keys, 10), status.Size(u.Bytes), "", about})
 	return row
 }
 
 func (a *Application) rows(now time.Time) [][]string {
 	first := a.Usage.row(cli.Escaped(a.Name), "")
 	first[expiryColumn], first[keyColumn], first[roleColumn] = "-", "-", "-"
+	first[accessColumn-1] = "0"
+	if a.Writes.Keys > 0 {
+		first[accessColumn-1] = fmt.Sprintf("%.0f (%s)", math.Ceil(a.Writes.Keys), status.Size(uint64(a.Writes.Bytes)))
+	}
+	if a.MaxSize > 0 {
+		first[accessColumn-2] += " of " + status.Size(uint64(a.MaxSize))
+	}
 	if c := a.Certificate; c != nil {
 		first[expiryColumn] = c.NotAfter.UTC().Format("2006-01-02 15:04 UTC")
 		if !now.Before(c.NotAfter) {
@@ -123,7 +131,24 @@ func (r *Report) notes(now time.Time) (notes []string) {
 	for i := range r.Applications {
 		notes = append(notes, r.Applications[i].notes(now)...)
 	}
+	if r.DeniesReads {
+		notes = append(notes, r.deniedReads())
+	}
 	return notes
+}
+
+func (r *Report) deniedReads() string {
+	var names []string
+	for i := range r.Applications {
+		if app := &r.Applications[i]; app.Denied == deniedReads {
+			names = append(names, cli.Escaped(app.Name))
+		}
+	}
+	text := "etcd has denied reads in the last 5 minutes, and does not say whose."
+	if len(names) > 0 {
+		text += " Connected then: " + strings.Join(names, ", ") + "."
+	}
+	return text + " A client that lists /app needs that prefix, and not only /app/."
 }
 
 func (a *Application) notes(now time.Time) (notes []string) {
@@ -137,10 +162,14 @@ func (a *Application) notes(now time.Time) (notes []string) {
 	if len(later) > 0 {
 		notes = append(notes, fmt.Sprintf("%s overlaps %s. Shared keys count for each.", name, strings.Join(later, ", ")))
 	}
+	switch {
+	case a.IsStopped:
+		notes = append(notes, name+" has exceeded its size limit, and cannot write. Delete some of its keys, or raise the limit with admit --max-size.")
+	case a.Denied == deniedWrites:
+		notes = append(notes, name+" has been denied writes in the last 5 minutes.")
+	}
 	if a.IsDismissed {
-		// Not dismiss, which would also end an application that was admitted under the name since.
-		notes = append(notes, fmt.Sprintf("%s was dismissed, but its user still exists. To delete it, run: etcd-appliance etcdctl user delete %s",
-			name, cli.Quote(a.User)))
+		notes = append(notes, name+" was dismissed, and the leader is about to delete its user.")
 	}
 	if c := a.Certificate; c != nil && (a.IsRejected || c.IsDue(now)) {
 		notes = append(notes, name+" needs a new certificate. To see how to renew it, run: etcd-appliance status")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/docs"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -88,10 +90,7 @@ func (g gauges) Collect(to chan<- prometheus.Metric) {
 	if s != nil {
 		trust = s.Facts.Disk.Trust
 	}
-	for _, c := range g.board.ClientCertificates() {
-		set.value(clientExpiration, seconds(c.NotAfter), c.User)
-		set.value(clientDue, seconds(c.DueUnder(trust)), c.User)
-	}
+	set.applications(g.board.ClientCertificates(), trust)
 	if s == nil {
 		return
 	}
@@ -242,4 +241,17 @@ func (to setter) speed(s *status.Snapshot) {
 		}
 	}
 	to.value(slowShare, own.Slow)
+}
+
+// applications sets the most urgent certificate of each application.
+func (to setter) applications(list []issued.Certificate, trust states.Trust) {
+	list = slices.SortedStableFunc(slices.Values(list), func(a, b issued.Certificate) int { return a.DueUnder(trust).Compare(b.DueUnder(trust)) })
+	isDone := map[string]bool{grants.Root: true}
+	for _, c := range list {
+		if !isDone[c.User] {
+			isDone[c.User] = true
+			to.value(clientExpiration, seconds(c.NotAfter), c.User)
+			to.value(clientDue, seconds(c.DueUnder(trust)), c.User)
+		}
+	}
 }

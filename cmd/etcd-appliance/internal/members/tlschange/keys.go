@@ -55,7 +55,7 @@ func (r *rekeyer) findKeys(ctx context.Context, call *command.Call, c *config.Co
 		}
 	case len(trusted) > 1:
 		return cli.WithHint(errors.New("the members trust two keys, and the group does not record which is the new one"), "name it with --new-key")
-	case r.CloseOld: // then there is nothing to close
+	case r.CloseOld: // then closeOld finds nothing to close
 		r.fresh = trusted[0]
 	case len(groups) > 1:
 		return cli.WithHint(errors.New("a cluster in several regions needs a multi-Region key"), "create one, and name it with --new-key: "+docs.Pages+"security.md#create-the-key")

@@ -9,10 +9,11 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -42,8 +43,8 @@ func (r *rekeyer) checkLockouts(ctx context.Context, after states.Trust) error {
 			warnings = append(warnings, text)
 		}
 	}
-	r.Show("Unchecked", "the cluster knows only the newest certificate of each user. It cannot tell whether every machine\n"+
-		"has renewed, has read the new ca.pem, or has a new copy for --trusted-ca-file")
+	r.Show("Unchecked", "the cluster cannot tell whether each program has read the new ca.pem, or each machine has a\n"+
+		"new copy for --trusted-ca-file. Of the certificates that an operator has signed, it knows each user's newest")
 	needsPerson := len(warnings) > 0 && !r.Force
 	for _, text := range warnings {
 		r.ShowLine(plan.Line{Label: operation.Warning, Text: text, NeedsPerson: needsPerson})
@@ -63,7 +64,7 @@ func (r *rekeyer) lockoutOf(c *issued.Certificate, after states.Trust) string {
 		origin += " to " + c.Client
 	}
 	switch {
-	case !c.NotAfter.After(time.Now()): // it has no access to lose
+	case !c.NotAfter.After(time.Now()), c.User == grants.Root: // no application has access to lose
 		return ""
 	case c.Key == "":
 		return fmt.Sprintf("%s may lose access: the key of its certificate is not recorded (%s)", c.User, origin)

@@ -6,9 +6,9 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -82,6 +82,6 @@ func (s *change) announcement() relay.Query[struct{}] {
 // certificates queries the newest certificate of each application.
 func (s *change) certificates() relay.Query[[]issued.Certificate] {
 	return query(s, "certificates", func(ctx context.Context, etcd effects.Etcd, endpoints []string) ([]issued.Certificate, error) {
-		return (&issued.Records{Etcd: etcd, Endpoints: endpoints}).List(ctx)
+		return (&effects.Issued{Etcd: etcd, Endpoints: endpoints}).List(ctx, time.Now())
 	})
 }

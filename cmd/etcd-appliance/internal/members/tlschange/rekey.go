@@ -60,6 +60,11 @@ func (f *Flags) Rekey(ctx context.Context, call *command.Call, asked Rotation) e
 	if r.wanted, err = r.groups.Capacity(ctx); err != nil {
 		return fmt.Errorf("read the size of the group: %w", err)
 	}
+	rotations, err := r.groups.TagValues(ctx, cluster.RotationTag)
+	if err != nil {
+		return err
+	}
+	r.isRecorded = r.CloseOld && slices.ContainsFunc(rotations, func(keys string) bool { return strings.HasSuffix(keys, " "+r.fresh.ID()) })
 	if r.CloseOld && r.alias != "" {
 		r.aliasProblem = checkAlias(ctx, r.alias, r.fresh)
 	}
@@ -85,6 +90,7 @@ type rekeyer struct {
 	fresh       *authority.Key // nil until it is created
 	alias       string         // by which instances and applications find the key; may be empty
 
+	isRecorded   bool  // the group records a rotation to the new key
 	wanted       int   // how many instances the groups want
 	aliasProblem error // why timers will not find the new key
 }
@@ -259,7 +265,13 @@ func (r *rekeyer) closeOld(ctx context.Context, members []states.Member) error {
 	if !r.haveRenewed(members) {
 		return cli.WithHint(errors.New("some members do not have certificates from the new key yet"), "run this command without --close-old first")
 	}
-	if !allTrust(members, steps...) {
+	if allTrust(members, steps...) {
+		if !r.isRecorded {
+			return cli.WithHint(errors.New("no rotation has begun, so there is no old key to close: all certificates still work"),
+				"to invalidate them, first run etcd-appliance rekey without --close-old")
+		}
+		r.Say("Nothing to change: the last rotation is complete, and all certificates of the key " + r.fresh.ID() + " still work.\nTo invalidate those, run etcd-appliance rekey without --close-old.")
+	} else {
 		if err := r.showPlan(ctx, members, steps); err != nil {
 			return err
 		}
@@ -269,9 +281,9 @@ func (r *rekeyer) closeOld(ctx context.Context, members []states.Member) error {
 		if err := r.take(ctx, members, steps); err != nil {
 			return err
 		}
+		r.Say("The members accept only certificates from the new key.")
 	}
 	r.Output("key", r.fresh.ARN())
-	r.Say("The members accept only certificates from the new key.")
 	if r.old != nil {
 		r.Output("old_key", r.old.ARN())
 		r.Say("Unless another cluster uses the old key, delete it:\n  aws kms schedule-key-deletion --key-id " + r.old.ID())

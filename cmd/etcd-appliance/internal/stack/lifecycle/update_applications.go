@@ -63,7 +63,7 @@ func (u *update) applicationsAt(question string, matches func(netip.Addr) bool) 
 	}
 	for _, c := range certificates {
 		if address, err := netip.ParseAddr(c.Client); err == nil && matches(address) && c.NotAfter.After(time.Now()) {
-			names = append(names, c.User+" at "+c.Client)
+			names = append(names, c.Holder())
 		}
 	}
 	return names

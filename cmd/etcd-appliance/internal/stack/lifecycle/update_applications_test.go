@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/issued"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 )
 
 func TestUpdate_NamesTheApplicationsThatItLocksOut(t *testing.T) {

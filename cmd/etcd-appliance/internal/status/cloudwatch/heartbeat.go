@@ -38,6 +38,9 @@ func newHeartbeat(now time.Time, s status.Status, v status.Vitals) heartbeat {
 	if v.Expiring > 0 {
 		metrics = append(metrics, metric{"Expiring"})
 	}
+	if v.Filling > 0 {
+		metrics = append(metrics, metric{"Filling"})
+	}
 	directives := []directive{{"EtcdAppliance", [][]string{{"Cluster"}}, metrics}}
 	return heartbeat{AWS: metadata{now.UnixMilli(), directives}, Cluster: s.Cluster, Vitals: v, Status: s}
 }

@@ -30,8 +30,8 @@ type Event struct {
 	// The code of the report that it concerns.
 	Report states.Code `json:"report,omitempty"`
 	// Identifies the events that a program may need: `launch_failed`, `cluster_replaced` and
-	// `outage_before_restore`, and for a command `started`, `ended`, `failed`, `canceled` or
-	// `interrupted`.
+	// `outage_before_restore`, and for a command `started`, `ended`, `failed`, `canceled`,
+	// `interrupted`, or `incomplete` if it has failed after a change.
 	Code Code `json:"code,omitempty"`
 	// The name of the operator's command, such as `create`.
 	Command string `json:"command,omitempty"`
@@ -48,6 +48,7 @@ const (
 	Started             Code = "started"
 	Ended               Code = "ended"
 	Failed              Code = "failed"
+	Incomplete          Code = "incomplete" // it has failed after a change
 	Canceled            Code = "canceled"
 	Interrupted         Code = "interrupted"
 )

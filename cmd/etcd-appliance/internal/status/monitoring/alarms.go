@@ -23,6 +23,7 @@ func Alarms() []Alarm {
 		{"ArchiveAlarm", "archive-stale", "The archive lacks the last minutes", "Minimum", "ArchiveAge", "Greater", 120, 5, true, true},
 		{"ReportAlarm", ReportAlarm, "A problem has lasted for 10 minutes", "Maximum", "Problems", "Greater", 0, 10, false, false},
 		{"RestoreAlarm", "restored", "The cluster was restored, and may lack its last writes", "Maximum", "Restored", "Greater", 0, 1, false, false},
+		{"FillingAlarm", "database-filling", "The database will be full soon, and etcd-appliance status names the application", "Maximum", "Filling", "Greater", 0, 1, false, false},
 		{"CertificateAlarm", CertificateAlarm, "An application needs a new certificate, and etcd-appliance status names it", "Maximum", "Expiring", "Greater", 0, 1, false, false},
 	}
 }

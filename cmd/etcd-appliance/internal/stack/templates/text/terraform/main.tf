@@ -379,6 +379,11 @@ resource "aws_kms_alias" "authority" {
   count         = var.tls ? 1 : 0
   name          = "alias/etcd-${var.cluster_name}"
   target_key_id = var.authority_key_arn == "" ? aws_kms_key.authority[0].key_id : var.authority_key_arn
+
+  # rekey moves the alias. Moving it back would let a key sign that was rotated out.
+  lifecycle {
+    ignore_changes = [target_key_id]
+  }
 }
 
 # The volumes of a terminated instance can have writes that the archive lacks. A

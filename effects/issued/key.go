@@ -1,21 +1,15 @@
 package issued
 
 import (
-	"crypto/x509"
 	"fmt"
 	"regexp"
 
-	"github.com/etcd-appliance/etcd-appliance/effects/authority"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // KeyID is the beginning of a CA key's ID, as in [states.Trust]. It is empty if the key is unknown.
 type KeyID string
-
-// KeyOf returns the CA key that has signed a certificate.
-func KeyOf(c *x509.Certificate) KeyID {
-	return KeyID(authority.TrustIn([]string{c.Issuer.CommonName}))
-}
 
 var keyID = regexp.MustCompile(`^\w{0,8}$`)
 
@@ -28,7 +22,7 @@ func (k *KeyID) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// IsRejected reports whether members that trust these keys are known to refuse the certificate.
+// IsRejected reports whether members that trust these keys are known to refuse an application's certificate.
 func (c *Certificate) IsRejected(trust states.Trust) bool {
-	return c.Key != "" && trust != "" && !trust.Accepts(states.Trust(c.Key))
+	return c.User != grants.Root && c.Key != "" && trust != "" && !trust.Accepts(states.Trust(c.Key))
 }
