@@ -170,22 +170,16 @@ func (s *sharing) closesOldKey(t *testing.T) {
 }
 
 // newestSnapshot returns the request that damages it.
-func newestSnapshot(t *testing.T, client *s3.Client) *s3.PutObjectInput {
+func newestSnapshot(t *testing.T, client *s3.Client, bucket string) *s3.PutObjectInput {
 	t.Helper()
-	buckets, err := client.ListBuckets(t.Context(), &s3.ListBucketsInput{})
+	list, err := client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket})
 	if err != nil {
 		t.Fatal(err)
 	}
-	newest, at := &s3.PutObjectInput{Body: strings.NewReader("damaged")}, time.Time{}
-	for _, bucket := range buckets.Buckets {
-		list, err := client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: bucket.Name})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, object := range list.Contents {
-			if strings.Contains(*object.Key, "shared/") && strings.HasSuffix(*object.Key, ".db.zst") && object.LastModified.After(at) {
-				newest.Bucket, newest.Key, at = bucket.Name, object.Key, *object.LastModified
-			}
+	newest, at := &s3.PutObjectInput{Bucket: &bucket, Body: strings.NewReader("damaged")}, time.Time{}
+	for _, object := range list.Contents {
+		if strings.HasSuffix(*object.Key, ".db.zst") && object.LastModified.After(at) {
+			newest.Key, at = object.Key, *object.LastModified
 		}
 	}
 	return newest
@@ -194,10 +188,12 @@ func newestSnapshot(t *testing.T, client *s3.Client) *s3.PutObjectInput {
 // losesAll first damages the only snapshot that has the last grant.
 func (s *sharing) losesAll(t *testing.T) {
 	client := s3.NewFromConfig(cloud.AWS(region), func(o *s3.Options) { o.UsePathStyle = true })
-	before := *newestSnapshot(t, client).Key
+	const folder = `s3://([^/]+)/shared`
+	bucket := regexp.MustCompile(folder).FindStringSubmatch(s.types(t, "", 0, folder, "snapshot save shared last.db"))[1]
+	before := *newestSnapshot(t, client, bucket).Key
 	s.types(t, "", 0, "and no other keys", "admit billing --prefix /billing/ --prefix /invoices/ --stack shared")
-	await(t, "a snapshot with the grant", func() bool { return *newestSnapshot(t, client).Key != before })
-	if _, err := client.PutObject(t.Context(), newestSnapshot(t, client)); err != nil {
+	await(t, "a snapshot with the grant", func() bool { return *newestSnapshot(t, client, bucket).Key != before })
+	if _, err := client.PutObject(t.Context(), newestSnapshot(t, client, bucket)); err != nil {
 		t.Fatal(err)
 	}
 	lost := s.loses(t, 3)
