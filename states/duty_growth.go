@@ -16,7 +16,7 @@ func (t *turn) limitApplications(v *verdict) {
 			v.commands = append(v.commands, LimitApplication{Revision: t.Access.Revision, Name: app.Name, Stops: stops})
 		}
 		if app.IsStopped && !resumes {
-			v.report(ApplicationStopped, app.Name+" has exceeded its size limit, and cannot write: delete some of its keys, or raise the limit with admit --max-size")
+			v.report(ApplicationStopped, "the application "+app.Name+" has exceeded its size limit, and cannot write: delete some of its keys, or raise the limit with admit --max-size")
 		}
 	}
 }
