@@ -48,6 +48,7 @@ func (l *life) runContainers(volume string, first, sidecar []string) {
 		return "AWS_ACCESS_KEY_ID=app@" + volume + " etcd-appliance " + strings.NewReplacer("=/etcd", "="+volume, "=8h", "=1s").Replace(strings.Join(args, " "))
 	}
 	l.run(line(first) + " >" + volume + ".env")
+	l.renewals = append(l.renewals, line(first))
 	stop := l.start("the sidecar", line(sidecar)+" 2>"+volume+".log")
 	defer stop()
 	eventually(l.ctx, l.t, func() error { return l.shell("grep -q 'renewed the certificate' " + volume + ".log").Run() })

@@ -106,6 +106,8 @@ type lifeState struct {
 	cluster   uint64
 	nextKey   string      // ID of the key that rekey changes to
 	untrusted *tls.Config // has a certificate for root from a key that the cluster does not trust
+
+	renewals []string // the commands of the containers, each of which is a host of app
 }
 
 // during returns the same life for a subtest.
@@ -230,6 +232,9 @@ func (l *life) rekey() {
 	m.run("export ROLE=operator key=" + l.nextKey)
 	if out := m.run(strings.TrimSpace(closeOld) + " --dry-run"); !strings.Contains(out, stale) {
 		l.t.Errorf("the plan lacks %q:\n%s", stale, out)
+	}
+	for _, renewal := range l.renewals {
+		l.run(renewal)
 	}
 	l.run(renewRoot + "\netcd-appliance cert --user app --stack releaseetcd") // the cluster records this one
 	l.renewKubernetes()
