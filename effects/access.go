@@ -56,12 +56,12 @@ func ReceiptsIn(keys []EtcdKey, records grants.Records) (list []states.Receipt) 
 type accessMemory struct {
 	state    *grants.State // nil until it is read
 	counted  uint64        // the auth revision in the server's metrics; 0: unknown
-	readFor  uint64        // that number when the state was read
+	readFor  uint64        // the auth revision in the metrics when the users were read
 	archived grants.Records
 	listedIn uint64 // the cluster for which the archive's removals were read
 	keeper   issued.Keeper
-	denials  float64 // of reads, in the server's metrics
-	isDenied bool    // that number has grown since the last reading
+	denials  float64 // the denied reads in the server's metrics
+	isDenied bool    // denials has grown since the users were read
 
 	stopAnchor func() // nil unless locks are anchored
 }

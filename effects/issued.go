@@ -82,7 +82,7 @@ func (e *Effects) NoteIssued(c issued.Certificate) {
 	e.facts.Access.Unrecorded = len(e.access.keeper.Unsaved())
 }
 
-// Certificates returns those of the applications. The list never changes.
+// Certificates returns the applications' certificates. The list never changes.
 func (e *Effects) Certificates() []issued.Certificate { return e.access.keeper.List() }
 
 func (e *Effects) setCertificates(records []EtcdKey, clients []string) {

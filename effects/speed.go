@@ -35,7 +35,7 @@ type EtcdMetrics struct {
 	Applied      float64           // changes
 	Slow         float64           // those of them that took more than 0.1 s
 	Reads        float64           // requests for keys
-	DeniedReads  float64           // those of them that lacked a permission
+	DeniedReads  float64           // the reads that lacked a permission
 	PutBytes     float64           // keys and values that were written
 	ClientReads  float64           // the same, less those of the daemons
 	Requests     float64           // all others for keys and leases

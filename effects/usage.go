@@ -27,7 +27,7 @@ const measuringRest = 9
 
 // usageMemory is what the leader has measured.
 type usageMemory struct {
-	apps     []grants.Application // that may write
+	apps     []grants.Application // the applications that may write
 	sizes    map[string]measuredSize
 	written  map[string]int64
 	putBytes float64 // in the server's metrics: of all writes since its start

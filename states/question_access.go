@@ -10,7 +10,7 @@ import (
 // needs several requests, and its state in between is no fault.
 const accessSettles = 3 * time.Second
 
-// knowsAccess reports whether the users that were read are those of a server that applications can use.
+// knowsAccess reports whether the users were read from a server that applications can use.
 func (t *turn) knowsAccess() bool {
 	local := t.Local()
 	return local.Serves() && t.Access.Cluster == local.ClusterID && t.Access.At.After(t.Process.Started) && !t.Disk.Unapproved

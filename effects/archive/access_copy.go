@@ -57,7 +57,7 @@ func storeAccess(ctx context.Context, store Store, cluster uint64, a *Access) er
 		return err
 	}
 	var packed bytes.Buffer
-	encoder, err := newEncoder(&packed) // it adds a checksum
+	encoder, err := newEncoder(&packed) // the encoder adds a checksum
 	if err != nil {
 		return err
 	}

@@ -164,7 +164,7 @@ type Application struct {
 	IAMRoles    []string
 	Life        time.Duration // of the certificates that the IAM roles get; 0: the default
 	MaxSize     int64         // in bytes, of the keys that it may write; 0: no limit
-	IsStopped   bool          // it has exceeded MaxSize, and cannot write
+	IsStopped   bool          // the application has exceeded MaxSize, and cannot write
 }
 
 // Applications returns all main users but root. A dismissed user is listed until it is deleted.

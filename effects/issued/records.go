@@ -53,7 +53,7 @@ func (c Certificate) Replacing(old Stored) Stored {
 	c.Issued = c.Issued.UTC().Truncate(time.Second)
 	c.Seen = c.Seen.UTC().Truncate(time.Second)
 	c.NotAfter = c.NotAfter.UTC()
-	text, _ := json.Marshal(c) // it has no value that can fail
+	text, _ := json.Marshal(c) // no field of a Certificate can fail
 	return Stored{Key: c.RecordKey(), Value: string(text), Revision: old.Revision}
 }
 

@@ -74,7 +74,7 @@ func (c *client) Connect(_ context.Context, endpoint string) error {
 // ShedClients implements [effects.Process].
 func (v processView) ShedClients(string) (stop func(), err error) {
 	v.sheds[v.supervisor] = true
-	_ = v.ResetClients(nil) // it cannot fail
+	_ = v.ResetClients(nil) // the fake's reset cannot fail
 	return func() { v.sheds[v.supervisor] = false }, nil
 }
 

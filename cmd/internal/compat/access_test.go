@@ -91,7 +91,7 @@ func TestStored_AdmittedKeysAreImported(t *testing.T) {
 type application struct {
 	*cluster
 	program    string
-	dirs       map[string]string // of the first certificate of each role
+	dirs       map[string]string // by IAM role: the directory of its first certificate
 	isEnforced bool
 }
 

@@ -29,7 +29,7 @@ type Application struct {
 	// Prefixes and ReadPrefixes are the whole grant. Without any, the application keeps what it has.
 	Prefixes, ReadPrefixes []string
 	ReadOnly               bool // Prefixes grant no writes either
-	Enforce                bool // it enables authentication
+	Enforce                bool // the command enables authentication
 	// Roles are all IAM roles of the application. Without any, it keeps those that it has.
 	Roles   []issuer.Role
 	MaxSize *int64 // nil: the limit stays; 0: there is none

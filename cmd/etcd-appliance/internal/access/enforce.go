@@ -44,7 +44,7 @@ type Grants struct {
 	// SetsPassword says that the user gets a password, and NeedsNoFiles that it gets no certificate.
 	SetsPassword, NeedsNoFiles bool
 	Overlaps                   []grants.Overlap
-	IsUnchanged                bool   // it has all that the command line names
+	IsUnchanged                bool   // the application has all that the command line names
 	CA                         []byte // the certificate of the CA for clients, in DER, if the query has run on an instance
 }
 

@@ -48,7 +48,7 @@ const (
 	Started             Code = "started"
 	Ended               Code = "ended"
 	Failed              Code = "failed"
-	Incomplete          Code = "incomplete" // it has failed after a change
+	Incomplete          Code = "incomplete" // the command has failed after a change
 	Canceled            Code = "canceled"
 	Interrupted         Code = "interrupted"
 )
