@@ -29,7 +29,8 @@ type Change struct {
 	Password   string // empty: no password works
 }
 
-func (s *State) clone() *State {
+// Clone returns a copy that shares no map with the state.
+func (s *State) Clone() *State {
 	c := &State{IsEnforced: s.IsEnforced, Revision: s.Revision, InKeys: s.InKeys, Users: map[string][]string{}, Roles: map[string][]Permission{}}
 	maps.Copy(c.Users, s.Users)
 	maps.Copy(c.Roles, s.Roles)

@@ -16,7 +16,7 @@ type Plan struct {
 }
 
 // Plan returns a plan without changes. The time names the records of its removals.
-func (s *State) Plan(at time.Time) *Plan { return &Plan{Before: s, After: s.clone(), at: at} }
+func (s *State) Plan(at time.Time) *Plan { return &Plan{Before: s, After: s.Clone(), at: at} }
 
 // do adds the changes that would have an effect.
 func (p *Plan) do(changes ...Change) {
@@ -43,7 +43,7 @@ func (p *Plan) Changes() []Change {
 	if earlier, until := p.Before.Harmless(); until == from {
 		from = earlier
 	}
-	all := &Plan{After: p.After.clone(), changes: slices.Clone(p.changes)}
+	all := &Plan{After: p.After.Clone(), changes: slices.Clone(p.changes)}
 	endsWatches := p.Disconnects()
 	for _, r := range all.After.Records() {
 		if r.Kind == harmless || (r.Kind == confirmed && endsWatches) {

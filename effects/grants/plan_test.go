@@ -17,7 +17,7 @@ func enforced() *State {
 func changed(s *State, fill func(*Plan)) *State {
 	plan := s.Plan(noon.Add(time.Duration(s.Revision) * time.Second)) //nolint:gosec // small
 	fill(plan)
-	after := s.clone()
+	after := s.Clone()
 	after.InKeys = plan.After.InKeys
 	for _, c := range plan.Changes() {
 		after.apply(c)
@@ -146,6 +146,23 @@ func TestResume_GivesBackOnlyWhatIsStillGranted(t *testing.T) {
 	} {
 		if got := accessOf(s, "app"); got != want {
 			t.Errorf("it may %s, want %s", got, want)
+		}
+	}
+}
+
+func TestRepair_LeavesNoStoppedApplicationItsWrites(t *testing.T) {
+	running := changed(enforced(), func(p *Plan) { granting("app", "/a/ /b/")(p); p.Allow("arn:one", "app") })
+	stopped := changed(running, func(p *Plan) { p.Stop("app") })
+	for before, fill := range map[*State]func(*Plan, string){running: (*Plan).Stop, stopped: (*Plan).Resume} {
+		plan, interrupted := before.Plan(noon), before.Clone()
+		fill(plan, "app")
+		for i, change := range plan.Changes() {
+			interrupted.apply(change)
+			s := changed(interrupted, func(p *Plan) { p.Repair(nil) })
+			want := map[bool]string{true: "read /a/, /b/", false: "read and write /a/, /b/"}[s.Application("app").IsStopped]
+			if got := accessOf(s, s.Records().UserOf("arn:one")); got != want {
+				t.Errorf("after %d requests and a repair it may %s, want %s", i+1, got, want)
+			}
 		}
 	}
 }

@@ -7,6 +7,9 @@ func (p *Plan) Repair(archived Records) {
 	p.Repeat(archived)
 	p.FinishDismissals()
 	for _, app := range p.After.Applications() {
+		if app.IsStopped { // the records of a stop precede its changes
+			p.Stop(app.Name)
+		}
 		p.followUser(app.Name)
 	}
 }

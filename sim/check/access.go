@@ -8,8 +8,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 )
 
-// judgedUsers returns the users of the serving cluster; nil if no operator has ordered anything, or
-// somebody has changed the data by hand.
+// judgedUsers returns the users of the serving cluster; nil if the run has no change of access, or
+// the data was changed by hand.
 func (c *Checker) judgedUsers() *etcdfake.Users {
 	w := c.world
 	if len(w.History.Access.Apps) == 0 || w.History.IsTampered {
@@ -71,7 +71,7 @@ func settlesAccess(q *Quiet) error {
 func writesAsOrdered(app *world.Tenant, users *etcdfake.Users) error {
 	for _, r := range app.Rights() {
 		if !app.IsUnknown && r.Writes && users.Permits(r) == app.IsTooBig {
-			return fmt.Errorf("%+v: permitted is %t, and so is whether it exceeds its limit", r, app.IsTooBig)
+			return fmt.Errorf("%+v is permitted: %t, and the application exceeds its limit: %[2]t", r, app.IsTooBig)
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func beginChange(ctx context.Context, etcd *cluster.Etcd) (*change, error) {
 		c.archived, c.unread = archive.Removals(listing, c.store)
 	}
 	c.Repair(c.archived)
-	c.repaired = c.After.Plan(time.Now()).After
+	c.repaired = c.After.Clone()
 	return c, nil
 }
 

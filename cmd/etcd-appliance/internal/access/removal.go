@@ -9,8 +9,8 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 )
 
-// Removal is what a change takes from an application besides keys, and whom that affects. It passes
-// between releases.
+// Removal lists the IAM roles and credentials that a change takes from an application, and the
+// affected clients. Its JSON passes between releases.
 type Removal struct {
 	IAMRoles    []string
 	Disconnects bool
