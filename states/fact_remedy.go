@@ -123,7 +123,7 @@ var actions = map[Code][]Action{
 	DataKept:             {ReviewKept, ReviewOld},
 	DataLost:             {Wait},
 	DataSwapped:          {StartMembers, Recover, Adopt},
-	DataUnreadable:       {Correct, Recover},
+	DataUnreadable:       {Correct, Recover, RestoreLatest},
 	DatabaseCorrupt:      {Investigate},
 	DatabaseFull:         {FreeSpace},
 	DatabaseNearlyFull:   {FreeSpace},
