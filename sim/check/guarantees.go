@@ -179,6 +179,8 @@ func (c *Checker) lagsLittle() error {
 	}
 	lag, limit := p.acked[len(p.acked)-1].at-p.acked[archived].at+time.Second, guarantee.Lag
 	switch {
+	case len(e.rows) > 1 && !slices.ContainsFunc(e.rows, sparesWriter):
+		limit = 2 * guarantee.LagAfterFailure // the second failure hits the successor of the first writer
 	case e.s3ReturnsAt > 0 || e.takes(guarantee.Daemon) || e.takes(guarantee.Archiver) || len(e.rows) > 1:
 		limit = guarantee.LagAfterFailure
 	case len(e.rows) > 0:
@@ -191,4 +193,8 @@ func (c *Checker) lagsLittle() error {
 		return fmt.Errorf("after %s the archive lacks the writes of %s, and the guarantees permit %s", e, lag, limit)
 	}
 	return nil
+}
+
+func sparesWriter(r *guarantee.Row) bool {
+	return r.Takes != guarantee.Daemon && r.Takes != guarantee.Archiver
 }
