@@ -184,7 +184,17 @@ func keyPolicyFlags(fs *pflag.FlagSet, v *templates.Values) {
 		v.Partition, v.Account = parts[1], parts[2]
 		return text, nil
 	}))
+	templateFlag(fs, &v.RoleID, "role-id", "", "unique `ID` of that role, so that no later role with its name can sign", config.Optional(parseRoleID))
 	templateFlag(fs, &v.Operator, "operator-role", "", "`ARN` of a role that may issue certificates for any etcd user (default: only the instance role)", config.Optional(parseRole))
+}
+
+var roleIDPattern = regexp.MustCompile(`^AROA[A-Z0-9]{12,}$`)
+
+func parseRoleID(text string) (string, error) {
+	if !roleIDPattern.MatchString(text) {
+		return "", config.Refuse("is not the unique ID of a role", "use the RoleId that aws iam get-role shows, which starts with AROA")
+	}
+	return text, nil
 }
 
 func parseRole(text string) (string, error) {

@@ -247,6 +247,7 @@ func TestTemplate_RejectsValuesThatDaemonRejects(t *testing.T) {
 		{"operator-policy", "--region", "eu-west-1", "--permissions-boundary", "arn:aws:iam::123456789012:role/etcd"},
 		{"key-policy"}, // without a role
 		{"key-policy", "--role", "etcd"},
+		{"key-policy", "--role", "arn:aws:iam::123456789012:role/etcd", "--role-id", "etcd"},
 		{"key-policy", "--role", "arn:aws:iam::123456789012:role/etcd", "--operator-role", "admin"},
 	} {
 		if code, out, errs := template(t, args...); code != cli.ExitUsage || errs == "" || strings.Contains(out, "Statement") {

@@ -166,7 +166,8 @@ func (r roles) GetRole(_ context.Context, in *iam.GetRoleInput) (*iam.GetRoleOut
 	if aws.ToString(in.RoleName) == linkedRole && r.account.LacksLinkedRole {
 		return nil, awsfake.Error("NoSuchEntity", "The role with name "+linkedRole+" cannot be found.")
 	}
-	return &iam.GetRoleOutput{Role: &iamtypes.Role{RoleName: in.RoleName, Arn: aws.String(operatorARN(aws.ToString(in.RoleName)))}}, awsfake.Refuse("iam", in)
+	arn := operatorARN(aws.ToString(in.RoleName))
+	return &iam.GetRoleOutput{Role: &iamtypes.Role{RoleName: in.RoleName, Arn: &arn, RoleId: aws.String(defaultstack.RoleID(arn))}}, awsfake.Refuse("iam", in)
 }
 
 func (s *Server) iam(_, _ string) http.Handler {

@@ -57,7 +57,7 @@ func parseKeyPolicy(text string) ([]keyStatement, error) {
 			return nil, malformed("a statement lacks its effect or its principal")
 		}
 		for operator := range s.Condition {
-			if operator != "StringEquals" {
+			if operator != "StringEquals" && operator != "StringNotLike" {
 				return nil, malformed("it has the operator " + operator)
 			}
 		}
@@ -114,7 +114,7 @@ func (in *kmsRequest) permittedBy(policy, key, action string) error {
 	for _, s := range statements {
 		namesCaller := slices.Contains(s.Principal.AWS, "*") || slices.Contains(s.Principal.AWS, in.principal)
 		namesAccount := slices.Contains(s.Principal.AWS, accountRoot) || slices.Contains(s.Principal.AWS, awsfake.AccountID)
-		if !namesCaller && !namesAccount || !s.Action.match("kms:"+action) || !s.Resource.match(key) || !in.meets(s.Condition["StringEquals"]) {
+		if !namesCaller && !namesAccount || !s.Action.match("kms:"+action) || !s.Resource.match(key) || !in.meets(s.Condition) {
 			continue
 		}
 		if s.Effect == "Deny" {
@@ -131,11 +131,19 @@ func (in *kmsRequest) permittedBy(policy, key, action string) error {
 	return in.denied(action, key, "because no resource-based policy allows the kms:"+action+" action")
 }
 
-// meets reports whether the request has one of the values for each condition key.
-func (in *kmsRequest) meets(condition map[string]oneOrMore) bool {
-	has := map[string]string{"aws:principalarn": in.principal, "kms:calleraccount": awsfake.AccountID, "kms:signingalgorithm": in.SigningAlgorithm}
-	for key, values := range condition {
+// meets reports whether the request fulfils every condition of a statement.
+func (in *kmsRequest) meets(conditions map[string]map[string]oneOrMore) bool {
+	has := map[string]string{
+		"aws:principalarn": in.principal, "aws:userid": defaultstack.RoleID(in.principal) + ":session",
+		"kms:calleraccount": awsfake.AccountID, "kms:signingalgorithm": in.SigningAlgorithm,
+	}
+	for key, values := range conditions["StringEquals"] {
 		if value := has[strings.ToLower(key)]; value == "" || !slices.Contains(values, value) {
+			return false
+		}
+	}
+	for key, patterns := range conditions["StringNotLike"] {
+		if patterns.match(has[strings.ToLower(key)]) {
 			return false
 		}
 	}

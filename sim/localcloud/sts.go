@@ -17,6 +17,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 )
 
 // callerIdentity serves GetCallerIdentity, the only supported action of STS. It checks signatures, because they prove an identity to others.
@@ -38,7 +39,7 @@ func callerIdentity(caller, region string) http.Handler {
 			return
 		}
 		role, session := sessionOf(caller)
-		arn, user := "arn:aws:sts::"+awsfake.AccountID+":assumed-role/"+role+"/"+session, "AROAETCDAPPLIANCE000:"+session
+		arn, user := "arn:aws:sts::"+awsfake.AccountID+":assumed-role/"+role+"/"+session, defaultstack.RoleID(role)+":"+session
 		if asJSON {
 			replyJSON(w, http.StatusOK, map[string]any{"GetCallerIdentityResponse": map[string]any{
 				"GetCallerIdentityResult": map[string]string{"Arn": arn, "UserId": user, "Account": awsfake.AccountID},

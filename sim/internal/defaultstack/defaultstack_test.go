@@ -153,12 +153,13 @@ func TestAlarms_EqualTheTemplate(t *testing.T) {
 
 func TestKeyPolicy_EqualsTheTemplate(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(filepath.Dir(templateFile), "key-policy.json"))
-	if err != nil {
+	guard, guardErr := os.ReadFile(filepath.Join(filepath.Dir(templateFile), "key-guard.json"))
+	if err := errors.Join(err, guardErr); err != nil {
 		t.Fatal(err)
 	}
 	rendered := strings.NewReplacer("<% Partition %>", "aws", "<% Account %>", awsfake.AccountID,
-		"<% Operator %>", defaultstack.OperatorRole, "<% Role %>", defaultstack.InstanceRole,
-	).Replace(placeholders.ReplaceAllString(string(text), ""))
+		"<% Operator %>", defaultstack.OperatorRole, "<% Role %>", defaultstack.InstanceRole, "<% RoleID %>", defaultstack.RoleID(defaultstack.InstanceRole),
+	).Replace(placeholders.ReplaceAllString(strings.Replace(string(text), "<% Guard %>", string(guard), 1), ""))
 	var want, got any
 	if err := errors.Join(json.Unmarshal([]byte(rendered), &want), json.Unmarshal([]byte(defaultstack.KeyPolicy), &got)); err != nil {
 		t.Fatal(err)

@@ -45,6 +45,7 @@ func init() { // not in the declaration, because the functions refer to the tabl
 		"AWS::IAM::InstanceProfile":      {accept, nil},
 		"AWS::IAM::Policy":               {accept, nil},
 		"AWS::IAM::Role":                 {accept, nil},
+		"AWS::IAM::RolePolicy":           {accept, nil},
 		"AWS::KMS::Alias":                {createAlias, updateAlias},
 		"AWS::KMS::Key":                  {createKey, nil},
 		ruleType:                         {createRule, updateRule},
@@ -58,7 +59,7 @@ func init() { // not in the declaration, because the functions refer to the tabl
 
 // accept creates nothing.
 func accept(s *Stack, id string) (attributes, error) {
-	return attributes{"Ref": s.nameOf(id), "Arn": roleARN(s.nameOf(id))}, nil
+	return attributes{"Ref": s.nameOf(id), "Arn": roleARN(s.nameOf(id)), "RoleId": defaultstack.RoleID(s.nameOf(id))}, nil
 }
 
 func roleARN(name string) string { return "arn:aws:iam::" + awsfake.AccountID + ":role/" + name }

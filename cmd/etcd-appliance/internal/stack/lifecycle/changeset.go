@@ -143,6 +143,7 @@ var resourceKinds = map[string]struct {
 	"AWS::EC2::SecurityGroup":                   {"security group", false},
 	"AWS::EC2::SecurityGroupIngress":            {"ingress rule", false},
 	"AWS::IAM::Role":                            {"instance role", false},
+	"AWS::IAM::RolePolicy":                      {"policy of the instance role", false},
 	"AWS::CloudWatch::Alarm":                    {"alarm", false},
 	"AWS::S3::BucketPolicy":                     {"bucket policy", false},
 	"AWS::IAM::InstanceProfile":                 {"instance profile", false},

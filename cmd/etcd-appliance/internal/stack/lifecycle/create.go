@@ -151,9 +151,6 @@ func (s *Session) resumeCreate(ctx context.Context, r *Request, t *template, k *
 		if err := s.supplement(ctx, k); err != nil {
 			return err
 		}
-		if err := s.closeSource(ctx, k); err != nil {
-			return err
-		}
 		if err := s.endEmptyStart(ctx, k); err != nil {
 			return err
 		}
@@ -179,9 +176,6 @@ func (s *Session) awaitCreation(ctx context.Context, k *stack) error {
 	}
 	if k = p.stack; !k.isComplete() {
 		return s.failedCreation(ctx, p)
-	}
-	if err := s.closeSource(ctx, k); err != nil {
-		return err
 	}
 	if err := s.endEmptyStart(ctx, k); err != nil {
 		return err

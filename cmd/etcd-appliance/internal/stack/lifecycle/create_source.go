@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
@@ -62,41 +61,6 @@ func (c *creation) checkSource(ctx context.Context) error {
 		c.skip("whether %s has a backup: %v", url, err)
 	}
 	return nil
-}
-
-// closeSource takes the permission to read another cluster's archive from the instances, once theirs has
-// the data. Otherwise whoever controls a staging cluster could read all later writes of its original.
-func (s *Session) closeSource(ctx context.Context, k *stack) error {
-	p := k.parameters
-	url := p.sourceURL()
-	if url == "" || url == k.archiveURL() || p[paramRestoreFromAccess] != "on" || !p.waitsForCluster() {
-		return nil
-	}
-	s.say("Removing the instances' access to %s, which they no longer need.", url)
-	p = p.with(paramRestoreFromAccess, "off").with(paramAMI, imageOf(k.Parameters)) // a newer image would replace the instances
-	p = p.with(paramRootDevice, cmp.Or(p[paramRootDevice], amazonLinuxRoot))
-	err := s.updateUnplanned(ctx, k, p)
-	if err != nil {
-		return refuse("run etcd-appliance update --set "+paramRestoreFromAccess+"=off", "%s is ready, but its instances can still read %s: %w", k.name, url, err)
-	}
-	return nil
-}
-
-// updateUnplanned sets parameters that replace no resource.
-func (s *Session) updateUnplanned(ctx context.Context, k *stack, p parameters) error {
-	changes, err := s.createChangeSet(ctx, k, "", p)
-	if err != nil {
-		return err
-	}
-	if _, err := cloudformation.NewFromConfig(s.aws).ExecuteChangeSet(ctx, &cloudformation.ExecuteChangeSetInput{ChangeSetName: changes.id}); err != nil {
-		s.discard(ctx, changes)
-		return err
-	}
-	seen, err := s.follow(ctx, k, nil)
-	if err == nil && seen.stack.StackStatus != types.StackStatusUpdateComplete {
-		return seen.failure("")
-	}
-	return err
 }
 
 // checkCopy refuses flags that contradict --from.
@@ -232,8 +196,7 @@ func (s *Session) checkIsCopy(ctx context.Context, r *Request, k *stack) error {
 	}
 	_, point := config.SplitCopy(k.parameters[paramRestoreFrom])
 	isCopy := point.Cluster != 0 && k.parameters.sourceURL() == original.archiveURL()
-	isUnfinished := k.is("CREATE_IN_PROGRESS") || k.parameters[paramRestoreFromAccess] == "on"
-	if isCopy && isUnfinished {
+	if isCopy && k.is("CREATE_IN_PROGRESS") {
 		return nil
 	}
 	return refuse("choose another name, or run etcd-appliance delete "+k.name+" --purge first", "%s exists, and keeps its data", k.name)

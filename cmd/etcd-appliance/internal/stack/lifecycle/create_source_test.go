@@ -29,8 +29,8 @@ func TestCopy_HasTheSettingsAndNoneOfTheAccess(t *testing.T) {
 			t.Errorf("%s = %q, want %q", name, got, want)
 		}
 	}
-	if policy := d.cloud.Stacks().PolicyOf("staging"); strings.Contains(policy, original.retained().bucket) || strings.Contains(policy, "/prod/") {
-		t.Errorf("the copy's instances can read what belongs to the original:\n%s", policy)
+	if k.resources["Restored"] == "" || original.resources["Restored"] != "" {
+		t.Errorf("only the copy should lose access to a source: it has %v, and the original %v", k.resources, original.resources)
 	}
 	d.expect(d.copy(Request{}), "!staging exists, and keeps its data")
 

@@ -41,6 +41,9 @@ func TestDelete_KeepsWhatCreateNeeds(t *testing.T) {
 		if p := *out.Policy; strings.Contains(p, role) || !strings.Contains(p, d.stack().resources["Role"]) || !strings.Contains(p, "people/admin") || !strings.Contains(p, "AdministerButNotSign") {
 			t.Errorf("the former role is %s, and the policy:\n%s", role, p)
 		}
+		if strings.Count(*out.Policy, `"aws:userid":"AROA`) != 1 {
+			t.Errorf("the policy does not bind the new role to its unique ID:\n%s", *out.Policy)
+		}
 	}
 }
 

@@ -3,9 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,7 +16,6 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
-	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
@@ -157,105 +154,4 @@ func (s *Session) zoneIn(ctx context.Context, vpc, name string) (string, error) 
 		}
 	}
 	return "", nil
-}
-
-// takeOverKey lets a new stack sign with its key, in place of the deleted stack of its name.
-func (s *Session) takeOverKey(ctx context.Context, k *stack) error {
-	if k.parameters[paramAuthorityKeyArn] == "" {
-		return nil
-	}
-	before, err := s.predecessor(ctx, k.name)
-	if err != nil {
-		return err
-	}
-	formerOperator := ""
-	if before != nil && idOf(before.retained().key) == idOf(k.retained().key) {
-		formerOperator = before.parameters[paramOperatorRole]
-	}
-	return s.allowSigners(ctx, k, k.parameters, formerOperator)
-}
-
-// allowSigners lets the stack's instance role and the operator in p sign with an existing key, whose
-// policy CloudFormation cannot set. It removes the former operator and the roles of earlier stacks.
-func (s *Session) allowSigners(ctx context.Context, k *stack, p parameters, formerOperator string) error {
-	key := p[paramAuthorityKeyArn]
-	if key == "" || k.resources["Role"] == "" {
-		return nil
-	}
-	role := fmt.Sprintf("arn:%s:iam::%s:role/%s", s.caller.Partition, s.caller.AccountID, k.resources["Role"])
-	isOfStack := s.rolesOf(k).MatchString
-	isOurs, err := s.changeSigners(ctx, key, func(signer string) bool { return signer == formerOperator || isOfStack(signer) }, role, p[paramOperatorRole])
-	if err == nil && !isOurs {
-		s.say("The CA key has a custom policy. Make sure that it lets %s sign: "+docs.Pages+"security.md#use-an-existing-key", role)
-	}
-	return err
-}
-
-// distrust removes the role of a deleted or failed stack from the signers of a key. The policy names a
-// role by its ARN, so anyone who creates a role of that name could sign certificates for the next cluster.
-func (s *Session) distrust(ctx context.Context, k *stack, key string) error {
-	if key == "" || s.DryRun {
-		return nil
-	}
-	_, err := s.changeSigners(ctx, key, s.rolesOf(k).MatchString)
-	return err
-}
-
-// rolesOf matches the instance roles of all stacks of a name. CloudFormation names a role after its
-// stack and its logical ID.
-func (s *Session) rolesOf(k *stack) *regexp.Regexp {
-	return regexp.MustCompile(":" + s.caller.AccountID + ":role/" + regexp.QuoteMeta(k.name) + "-Role-[A-Za-z0-9]+$")
-}
-
-// changeSigners is [withSigners] for the policy of a key.
-func (s *Session) changeSigners(ctx context.Context, key string, isStale func(string) bool, add ...string) (isOurs bool, err error) {
-	out, err := kms.NewFromConfig(s.aws).GetKeyPolicy(ctx, &kms.GetKeyPolicyInput{KeyId: &key, PolicyName: aws.String("default")})
-	if err != nil {
-		return false, fmt.Errorf("read the policy of the CA key: %w", err)
-	}
-	policy, isOurs := withSigners(aws.ToString(out.Policy), isStale, add...)
-	if same, _ := withSigners(aws.ToString(out.Policy), func(string) bool { return false }); policy == same {
-		return isOurs, nil
-	}
-	if _, err := kms.NewFromConfig(s.aws).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: &key, PolicyName: aws.String("default"), Policy: &policy}); err != nil {
-		return true, fmt.Errorf("change who may sign with the CA key: %w", err)
-	}
-	return true, nil
-}
-
-// noSigner is the signer of a key that has none. No principal has this ARN, and IAM refuses an empty list.
-const noSigner = "none"
-
-// withSigners changes the roles in the statement that our templates write, and nothing else.
-func withSigners(text string, isStale func(string) bool, add ...string) (changed string, isOurs bool) {
-	var policy map[string]any
-	if json.Unmarshal([]byte(text), &policy) != nil {
-		return "", false
-	}
-	statements, _ := policy["Statement"].([]any)
-	for _, one := range statements {
-		statement, _ := one.(map[string]any)
-		condition, _ := statement["Condition"].(map[string]any)
-		equals, _ := condition["StringEquals"].(map[string]any)
-		if statement["Sid"] != "SignCertificates" || equals["aws:PrincipalArn"] == nil {
-			continue
-		}
-		old, isList := equals["aws:PrincipalArn"].([]any)
-		if !isList { // a policy may have a string for a list of one
-			old = []any{equals["aws:PrincipalArn"]}
-		}
-		signers := slices.DeleteFunc(add, func(signer string) bool { return signer == "" })
-		for _, signer := range old {
-			if name := fmt.Sprint(signer); name != noSigner && !isStale(name) && !slices.Contains(signers, name) {
-				signers = append(signers, name)
-			}
-		}
-		if len(signers) == 0 {
-			signers = []string{noSigner}
-		}
-		equals["aws:PrincipalArn"] = signers
-		encoded, err := json.Marshal(policy)
-		return string(encoded), err == nil
-	}
-	return "", false
 }

@@ -13,7 +13,7 @@ import (
 
 // CloudFormation deletes what the group does not depend on while it still terminates instances. Those archive the last
 // writes then, and need their permissions and each other. Only the rules and the load balancer that let clients in,
-// and the alarms, may go earlier.
+// the alarms, and a policy that only denies may go earlier.
 func TestStacks_DeleteWhatInstancesNeedAfterThem(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ text, group string }{"cloudformation": {CloudFormation(), "Group"}, "senza": {Senza(), "AppServer"}} {
@@ -22,7 +22,7 @@ func TestStacks_DeleteWhatInstancesNeedAfterThem(t *testing.T) {
 		for id, r := range resources {
 			forClients := r.Type == "AWS::EC2::SecurityGroupIngress" && id != "AmongMembers" || r.Condition == "Balance"
 			forPeople := r.Type == "AWS::CloudWatch::Alarm" || strings.HasPrefix(r.Type, "AWS::SNS::")
-			if !slices.Contains(needed, id) && !strings.HasPrefix(r.DeletionPolicy, "Retain") && !forClients && !forPeople {
+			if !slices.Contains(needed, id) && !strings.HasPrefix(r.DeletionPolicy, "Retain") && !forClients && !forPeople && id != "Restored" {
 				t.Errorf("%s: %s is deleted while instances are running", name, id)
 			}
 			for _, other := range r.DependsOn {

@@ -159,8 +159,11 @@ func TestKeyPolicy_OnlyNamedRolesSign(t *testing.T) {
 		all     = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "kms:*", "Resource": "*"}]}`
 		none    = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:ListAllMyBuckets", "Resource": "*"}]}`
 	)
-	v := Values{Partition: "aws", Account: "123456789012", Role: account + "role/etcd", Operator: account + "role/operator"}
-	rsa := map[string]any{"kms:SigningAlgorithm": "RSASSA_PKCS1_V1_5_SHA_256", "kms:CallerAccount": v.Account}
+	v := Values{Partition: "aws", Account: "123456789012", Role: account + "role/etcd", RoleID: "AROAFIRST", Operator: account + "role/operator"}
+	signing := func(algorithm, roleID string) map[string]any {
+		return map[string]any{"kms:SigningAlgorithm": algorithm, "kms:CallerAccount": v.Account, "aws:userid": roleID + ":i-0a"}
+	}
+	rsa, ofOtherRole := signing("RSASSA_PKCS1_V1_5_SHA_256", v.RoleID), signing("RSASSA_PKCS1_V1_5_SHA_256", "AROASECOND")
 	for _, tt := range []struct {
 		who, policy, operator, action string
 		context                       map[string]any
@@ -168,9 +171,10 @@ func TestKeyPolicy_OnlyNamedRolesSign(t *testing.T) {
 	}{
 		{"role/etcd", none, "", "Sign", rsa, true},
 		{"role/etcd", none, v.Operator, "Sign", rsa, true},
-		{"role/etcd", none, "", "Sign", map[string]any{"kms:SigningAlgorithm": "RSASSA_PSS_SHA_256"}, false},
+		{"role/etcd", none, "", "Sign", signing("RSASSA_PSS_SHA_256", v.RoleID), false},
+		{"role/etcd", all, "", "Sign", ofOtherRole, false},
 		{"role/etcd", none, "", "PutKeyPolicy", rsa, false},
-		{"role/operator", none, v.Operator, "Sign", rsa, true},
+		{"role/operator", none, v.Operator, "Sign", ofOtherRole, true},
 		{"role/operator", all, "", "Sign", rsa, false},
 		{"role/other", all, v.Operator, "Sign", rsa, false},
 		{"role/other", none, "", "GetPublicKey", rsa, true},
@@ -183,6 +187,20 @@ func TestKeyPolicy_OnlyNamedRolesSign(t *testing.T) {
 		})
 		if got := answers[0] == "Allowed"; got != tt.want {
 			t.Errorf("%s with the operator %q: %s is allowed: %t, want %t", tt.who, tt.operator, tt.action, got, tt.want)
+		}
+	}
+}
+
+func TestRestored_ClosesEverySourceButTheOwnArchive(t *testing.T) {
+	t.Parallel()
+	v := Values{Partition: "aws", RestoreFrom: "s3://backups/prod"}
+	policy := render("iam-document.json", map[string]string{"Statements": v.restore() + ",\n" + v.restored()})
+	for own, want := range map[string]bool{"backups/prod/": true, "backups/staging/": false, "other/prod/": false} {
+		answers := iamtest.Evaluate(t, policy, []request{{
+			Action: "s3:GetObject", Resource: "arn:aws:s3:::backups/prod/changes/1", Context: map[string]any{"aws:PrincipalTag/etcd-appliance:archive": own},
+		}})
+		if got := answers[0] == "Allowed"; got != want {
+			t.Errorf("a cluster with the archive %s reads its source: %t, want %t", own, got, want)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"embed"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -44,6 +45,7 @@ type Values struct {
 
 	AuthorityKey string // KMS key that signs the cluster's certificates; empty: no TLS
 	Role         string // ARN of the instances' role, which may use that key
+	RoleID       string // unique ID of that role; empty: any role with its ARN may sign
 	Operator     string // ARN of a role whose users may use it too; empty: none
 
 	Authentication string // a new cluster gets it, unless this is [Off]
@@ -95,7 +97,7 @@ func (v Values) fields() map[string]string {
 		"ArchiveBucket": archiveBucket, "ArchivePrefix": archivePrefix,
 		"ClusterName": v.ClusterName, "HostedZone": v.HostedZone, "HostedZoneID": v.HostedZoneID, "Zone": cmp.Or(v.HostedZoneID, "*"), "FindZone": findZone,
 		"Bucket": v.Bucket, "Group": v.Group, "Partition": v.Partition, "Region": v.Region, "Account": v.Account,
-		"Role": v.Role, "Operator": v.Operator, "PeerSecurityGroup": v.PeerSecurityGroup,
+		"Role": v.Role, "RoleID": v.RoleID, "Operator": v.Operator, "PeerSecurityGroup": v.PeerSecurityGroup,
 		"Source": v.Source, "SHA256": v.SHA256, "SourceObject": v.SourceObject, "DataDevice": v.DataDevice, "Release": render("release.sh", nil),
 	}
 }
@@ -112,15 +114,15 @@ func CloudFormationOf(r Release) string {
 		EtcdVersion: "${EtcdVersion}", EtcdVersionPrev: "${EtcdVersionPrev}", Source: "${Source}", SHA256: "${SourceSha256}", DataDevice: "/dev/sdf",
 		ActiveRegions: "${ActiveRegions}", PeerSecurityGroup: "${PeerSecurityGroup}", SourceObject: "${SourceObjectArn}",
 		ReplaceUnhealthyAfter: "${ReplaceUnhealthyAfter}", ArchiveURL: "s3://${ArchiveBucket}/${StackVersion}",
-		AuthorityKey: "${AuthorityKey}", Role: "${Role.Arn}", Operator: "${OperatorRole}", CertificatePort: "${CertificatePort}",
+		AuthorityKey: "${AuthorityKey}", Role: "${Role.Arn}", RoleID: "${Role.RoleId}", Operator: "${OperatorRole}", CertificatePort: "${CertificatePort}",
 		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}", HealthAddress: "${HealthAddress}",
 		LogGroup: "/etcd-appliance/${StackVersion}", SignalStack: "${AWS::StackName}", Login: true, SourceInS3: sourceVariable,
 		StatusAddress: statusForMembers, Settings: "${Access}${Recovery}${MoreSettings}", Join: "${Join}",
 		groupRegion: "${GroupRegion}",
 	}
-	policy := v.policy(onlyIf)
+	policies := map[string]string{"Policy": substituted(v.policy(onlyIf)), "Restored": substituted(v.restored())}
 	v.RestoreFrom, v.LogGroup, v.SignalStack = "${RestoreFrom}", "${LogGroup}", "${SignalStack}"
-	return renderStack("cloudformation.yaml", v, policy)
+	return renderStack("cloudformation.yaml", v, policies)
 }
 
 // onlyIf returns statements that CloudFormation omits if the condition is false.
@@ -143,7 +145,7 @@ func Senza() string {
 	v := Values{
 		ClusterName: cluster, HostedZone: "{{Arguments.HostedZone}}", Group: "etcd-cluster-" + cluster,
 		Partition: "${AWS::Partition}", Region: "${AWS::Region}", Account: "${AWS::AccountId}", ArchiveURL: "s3://${Bucket}/" + cluster,
-		Role: "${EtcdRole.Arn}", StatusAddress: statusForMembers,
+		Role: "${EtcdRole.Arn}", RoleID: "${EtcdRole.RoleId}", StatusAddress: statusForMembers,
 	}
 	policy := v.policy(func(condition, statements string) string {
 		if condition == "ReplaceUnhealthy" { // the only one that depends on an argument
@@ -151,23 +153,25 @@ func Senza() string {
 		}
 		return statements
 	})
-	return renderStack("senza.yaml", v, policy)
+	return renderStack("senza.yaml", v, map[string]string{"Policy": substituted(policy)})
 }
 
-// renderStack puts the policy of the role and the user data into a template of AWS resources.
-func renderStack(name string, v Values, policy string) string {
+// renderStack puts the policies of the role and the user data into a template of AWS resources.
+func renderStack(name string, v Values, policies map[string]string) string {
 	instance := v
 	instance.ArchiveURL = "${Archive}" // empty if the archive is off
 	architecture, instanceType := "x86_64", "m6i.large"
 	if strings.Contains(path.Base(v.Release.URL), "arm64") {
 		architecture, instanceType = "arm64", "m6g.large"
 	}
-	return render(name, map[string]string{
-		"Policy": substituted(policy), "Alarms": stackAlarms.render(), "Architecture": architecture, "InstanceType": instanceType,
+	fields := map[string]string{
+		"Alarms": stackAlarms.render(), "Architecture": architecture, "InstanceType": instanceType,
 		"Bucket": substituted(render("bucket.json", v.fields())), "BucketPolicy": substituted(render("bucket-policy.json", v.fields())),
 		"KeyPolicy": substituted(KeyPolicy(v)), "UserData": CloudInit(instance), "StatusAddress": v.StatusAddress,
 		"ReleaseURL": v.Release.URL, "ReleaseSHA256": v.Release.SHA256, "ReleaseObject": v.Release.object(),
-	})
+	}
+	maps.Copy(fields, policies)
+	return render(name, fields)
 }
 
 // parameter matches the strings of a policy in which CloudFormation must substitute something.
@@ -265,7 +269,17 @@ func (v Values) policy(when func(condition, statements string) string) string {
 // KeyPolicy is the policy of a key that signs the certificates of a cluster. Anyone who may sign can become every user of etcd, also root. So it names the
 // signers, and does not leave them to IAM policies, where broad permissions would include them. It names them in a condition, because KMS rejects a principal
 // that IAM has just created and does not know everywhere yet: a stack creates role and key within seconds.
-func KeyPolicy(v Values) string { return render("key-policy.json", v.fields()) }
+func KeyPolicy(v Values) string {
+	fields := v.fields()
+	fields["Guard"] = RoleGuard(v.Role, v.RoleID)
+	return render("key-policy.json", fields)
+}
+
+// RoleGuard is the statement of a key policy that binds the ARN of a role to its unique ID. The key
+// outlives the role, and anyone who may create roles can reuse its name.
+func RoleGuard(arn, id string) string {
+	return render("key-guard.json", map[string]string{"Role": arn, "RoleID": id})
+}
 
 // peers are the statements of a policy by which daemons let in peers of other regions.
 func (v Values) peers() string { return render("iam-peers.json", v.fields()) }
@@ -275,6 +289,11 @@ func (v Values) archive() string { return render("iam-archive.json", v.fields())
 
 // restore are the statements of a policy by which a new group reads the archive of another.
 func (v Values) restore() string { return render("iam-restore.json", v.fields()) }
+
+// restored is the statement that ends the access of [Values.restore]. Without it, anyone who controls
+// a staging cluster could read all later writes of its original. A tag of the role exempts the
+// cluster's own archive, because a template cannot compare the name of a bucket that it creates.
+func (v Values) restored() string { return render("iam-restored.json", v.fields()) }
 
 // replace is the statement of a policy by which the leader has an instance replaced.
 func (v Values) replace() string { return v.inEveryRegion("iam-replace.json") }

@@ -7,6 +7,7 @@ func Terraform() map[string]string {
 	v := Values{
 		ClusterName: "${var.cluster_name}", HostedZone: "${var.hosted_zone}", HostedZoneID: "${local.hosted_zone_id}", Group: "${local.name}",
 		Partition: "${local.partition}", Region: "${local.region}", Account: "${local.account}", Role: "${aws_iam_role.instance.arn}",
+		RoleID:      "${aws_iam_role.instance.unique_id}",
 		EtcdVersion: "${var.etcd_version}", Source: "${var.release}", SHA256: "${var.release_sha256}", DataDevice: "/dev/sdf", AuthorityKey: "${local.authority_key}",
 		CertificatePort: `${local.gives_certificates ? "2382" : ""}`,
 		HealthAddress:   `${var.load_balancer ? "0.0.0.0:2383" : ""}`,
@@ -28,7 +29,7 @@ func Terraform() map[string]string {
 	files := map[string]string{"main.tf": render("terraform/main.tf", map[string]string{
 		"Policy": hcl(policy), "Replace": hcl(v.replace()), "Peers": hcl(v.peers()), "Archive": hcl(v.archive()), "KeyPolicy": hcl(KeyPolicy(v)),
 		"BucketPolicy": strings.ReplaceAll(hcl(render("bucket-policy.json", v.fields())), "${Bucket}", "${local.archive_bucket}"), "UserData": userData,
-		"Restore": hcl(v.restore()), "Balancer": render("terraform/balancer.tf", nil),
+		"Restore": hcl(v.restore()), "Restored": hcl(v.restored()), "Balancer": render("terraform/balancer.tf", nil),
 		"Alarm": hcl(render("iam-alarm.json", v.fields())), "Logs": hcl(render("iam-logs.json", v.fields())), "Signal": hcl(render("iam-signal.json", v.fields())),
 		"Login": hcl(render("iam-login.json", nil)), "ReadSource": hcl(render("iam-source.json", v.fields())),
 		"Monitoring": render("terraform/monitoring.tf", map[string]string{"Alarms": moduleAlarms.render()}),

@@ -83,6 +83,11 @@ AWS::IAM::Role:
     iam:UpdateRoleDescription
   delete: iam:DeleteRole iam:DeleteRolePolicy iam:DetachRolePolicy iam:GetRole iam:ListAttachedRolePolicies iam:ListRolePolicies
     iam:TagRole iam:UntagRole
+AWS::IAM::RolePolicy:
+  create: iam:GetRolePolicy iam:PutRolePolicy
+  read: iam:GetRolePolicy
+  update: iam:GetRolePolicy iam:PutRolePolicy
+  delete: iam:DeleteRolePolicy iam:GetRolePolicy
 AWS::KMS::Alias:
   create: kms:CreateAlias
   read: kms:ListAliases

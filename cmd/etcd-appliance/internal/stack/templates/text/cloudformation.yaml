@@ -223,8 +223,8 @@ Parameters:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
-    Description: Let the instances read RestoreFrom. Turn it off once the cluster runs
-    # `create` does that for you. It replaces no instance.
+    Description: Let the instances read RestoreFrom until the cluster runs. If the stack does not wait for the cluster, turn it off then
+    # It replaces no instance.
   Join:
     Type: String
     Default: ""
@@ -394,6 +394,7 @@ Conditions:
   # The leader of a cluster in several regions signals only its own stack. A
   # migration waits for an operator, and must not be rolled back by a timeout.
   Wait: !And [!Equals [!Ref WaitForCluster, "on"], !Equals [!Ref ActiveRegions, ""], !Equals [!Ref Join, ""]]
+  ClosesSource: !And [{Condition: ReadsSource}, {Condition: Wait}]
   Login: !Equals [!Ref SessionManager, "on"]
   Protect: !Equals [!Ref DeletionProtection, "on"]
   OwnTopic: !Not [!Equals [!Ref AlarmTopic, ""]]
@@ -612,12 +613,27 @@ Resources:
           - Effect: Allow
             Principal: {Service: !Sub "ec2.${AWS::URLSuffix}"}
             Action: sts:AssumeRole
-      # The role has one policy, because CloudFormation deletes a policy that is a
-      # resource of its own while instances still archive their last changes.
+      Tags:
+        - Key: etcd-appliance:archive
+          Value: !If [MakeBucket, !Sub "${Bucket}/${StackVersion}/", !Sub "${ArchiveBucket}/${StackVersion}/"]
+      # One policy has all permissions, because CloudFormation deletes a policy that is
+      # a resource of its own while instances still archive their last changes.
       Policies:
         - PolicyName: etcd-appliance
           PolicyDocument:
             <% Policy %>
+  # A copy that runs must not read the later writes of its original.
+  Restored:
+    Type: AWS::IAM::RolePolicy
+    Condition: ClosesSource
+    DependsOn: [Group]
+    Properties:
+      RoleName: !Ref Role
+      PolicyName: restored
+      PolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          - <% Restored %>
   InstanceProfile:
     Type: AWS::IAM::InstanceProfile
     Properties:

@@ -288,7 +288,7 @@ resource "aws_vpc_security_group_egress_rule" "all" {
 
 resource "aws_iam_role" "instance" {
   name_prefix = substr("${local.name}-", 0, 38)
-  tags        = var.tags
+  tags        = merge(var.tags, { "etcd-appliance:archive" = "${local.archive_bucket}/${var.cluster_name}/" })
   assume_role_policy = jsonencode({
     Version = "2012-10-17"
     Statement = [{
@@ -338,6 +338,21 @@ resource "aws_iam_role_policy" "instance" {
       ] : s if var.session_manager],
     )
   })
+}
+
+# A copy that runs must not read the later writes of its original.
+resource "aws_iam_role_policy" "restored" {
+  count = startswith(var.restore_from, "s3://") && local.signal_stack != "" ? 1 : 0
+  name  = "restored"
+  role  = aws_iam_role.instance.name
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [
+      <% Restored %>
+    ]
+  })
+
+  depends_on = [aws_cloudformation_stack.ready]
 }
 
 resource "aws_iam_role_policy_attachment" "more" {
