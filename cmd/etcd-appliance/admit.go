@@ -171,7 +171,7 @@ func (f *admitFlags) showResult(c *command.Call, err error) error {
 	}
 	switch password := cmp.Or(f.Password, c.Plan.Outputs["password"]); {
 	case password == "":
-	case c.WantsResult() || c.IsRelayed(): // and not in the job's log
+	case c.WantsResult() || c.IsRelayed(): // the result keeps the password out of a job's log
 		c.Output("password", password)
 	default:
 		fmt.Fprintf(c.Out, "\n# The password is shown only once:\nexport ETCDCTL_USER=%s:%s\n", user, password)

@@ -41,7 +41,7 @@ nothing.`,
 			if survey, err := c.Survey(ctx); err == nil {
 				report.AddDenials(survey.Statuses())
 			} else {
-				c.Note("warning: cannot tell which applications are being denied: %v", err)
+				c.Note("warning: it is unknown which applications are being denied: %v", err)
 			}
 		}
 		if c.JSON {

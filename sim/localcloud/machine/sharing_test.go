@@ -22,7 +22,8 @@ type tenant struct {
 }
 
 // sharing is a cluster of three applications. billing has two IAM roles, each on its own host. dashboard
-// logs in with a password, reads the keys of billing, and uses etcd's Lock service.
+// logs in with a password, and reads the keys of billing. shop uses etcd's Lock service through gRPC, and
+// dashboard through HTTP.
 type sharing struct {
 	user
 	shop, billing, oldBilling, dashboard, successor *tenant
@@ -90,6 +91,7 @@ func (s *sharing) admitsThree(t *testing.T) {
 	s.shop.etcdctl(t, "OK", "put /shop/a SECRET-shop")
 	s.oldBilling.etcdctl(t, "OK", "put /billing/a SECRET-first")
 	s.shop.sees(t, "SECRET-shop")
+	s.shop.callsLock(t, "grpc-status: 0")
 	s.areConfined(t)
 	s.shop.etcdctl(t, "permission denied.*exit 1", "get /billing/a")
 	s.types(t, "", 0, `billing +1 .*role/billing.*dashboard +1 [^\n]*read /billing/.*shop +1 `, "apps shared")
@@ -119,6 +121,14 @@ func (s *sharing) locks(t *testing.T) {
 	token := " -H 'Authorization: " + regexp.MustCompile(`"token":"(.+?)"`).FindStringSubmatch(login)[1] + "'"
 	held := s.dashboard.onHost(t, `"key"`, post+`lock/lock -d '{"name": "`+base64.StdEncoding.EncodeToString([]byte("/locks/report"))+`"}'`+token)
 	s.dashboard.onHost(t, `^\{"header"`, post+`lock/unlock -d '{`+regexp.MustCompile(`"key":".+?"`).FindString(held)+`}'`+token)
+}
+
+// callsLock sends a LockRequest for /shop/lock as one gRPC message, and deletes the lock's key.
+func (a *tenant) callsLock(t *testing.T, pattern string) {
+	t.Helper()
+	a.onHost(t, pattern, `printf '\0\0\0\0\014\012\012/shop/lock' | curl -sS -m 30 --http2 -D - -o /dev/null --data-binary @- `+
+		"-H 'Content-Type: application/grpc' -H 'TE: trailers' --cacert /etc/shop/ca.pem --cert /etc/shop/shop.pem --key /etc/shop/shop.key "+
+		"https://shared.etcd-shared.internal:2379/v3lockpb.Lock/Lock; "+etcdctlOfTenant+"del --prefix /shop/lock/")
 }
 
 // areLockedOut uses the certificates from before the removals, which are valid for weeks.
@@ -210,6 +220,8 @@ func (s *sharing) losesAll(t *testing.T) {
 func (s *sharing) admitsSuccessor(t *testing.T) {
 	s.successor = s.admit(t, "shop", "new-shop", "/shop/", "--max-size 2MiB --prefix /shop/")
 	s.successor.etcdctl(t, "OK", "put /shop/a SECRET-later")
+	s.successor.callsLock(t, "grpc-status: 0")
+	s.shop.callsLock(t, "permission denied")
 	s.successor.etcdctl(t, "permission denied.*exit 1", "get /billing/a")
 	s.areConfined(t)
 	s.areLockedOut(t)

@@ -71,6 +71,7 @@ func (s *Snapshot) denied() *Denied {
 			}
 		}
 	}
+	slices.Sort(d.Writers)
 	d.Writers = slices.Compact(d.Writers)
 	if f.Now.Sub(f.Access.DeniedReads) < denialShown {
 		d.Reads, d.Connected = true, f.Access.Suspects

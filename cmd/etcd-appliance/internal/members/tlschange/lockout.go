@@ -43,8 +43,8 @@ func (r *rekeyer) checkLockouts(ctx context.Context, after states.Trust) error {
 			warnings = append(warnings, text)
 		}
 	}
-	r.Show("Unchecked", "the cluster cannot tell whether each program has read the new ca.pem, or each machine has a\n"+
-		"new copy for --trusted-ca-file. Of the certificates that an operator has signed, it knows each user's newest")
+	r.Show("Unchecked", "whether each program has read the new ca.pem, and each machine has a new copy for\n"+
+		"--trusted-ca-file. Of the certificates that an operator has signed, only each user's newest is checked")
 	needsPerson := len(warnings) > 0 && !r.Force
 	for _, text := range warnings {
 		r.ShowLine(plan.Line{Label: operation.Warning, Text: text, NeedsPerson: needsPerson})
