@@ -19,6 +19,6 @@ USER 65532:65532
 VOLUME /var/lib/etcd-appliance
 # Only images in the Docker format have health checks; the OCI format does not.
 HEALTHCHECK --interval=10s --timeout=4s --start-period=30s CMD ["/usr/bin/etcd-appliance", "status", "--live"]
-EXPOSE 2379 2380
+EXPOSE 2379 2380 2383
 ENTRYPOINT ["/usr/bin/etcd-appliance"]
 CMD ["run"]

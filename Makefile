@@ -364,7 +364,7 @@ life: build $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) $(CLIENTS) $(IAM
 	$(call say,the life of a cluster)
 	$(E2E_TEST) -v -run 'TestLife$(if $(STEP),/$(STEP))' -exec $(CURDIR)/cmd/tools/offline.sh $(TESTFLAGS) $(E2E_TESTS)
 
-e2e: build etcd etcd-old s3 coredns $(CLIENTS) ## slow: run the other tests of the daemon with real clusters
+e2e: build etcd etcd-old s3 coredns released $(CLIENTS) ## slow: run the other tests of the daemon with real clusters
 	$(call say,real clusters)
 	$(E2E_TEST) -skip 'TestLife|TestClients' $(TESTFLAGS) $(E2E_TESTS)
 

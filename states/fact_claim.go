@@ -187,6 +187,9 @@ const AllSilent = 99
 // waits only while more instances are silent than it tolerates.
 func (r *ClaimRecord) NextToken(name, instance string, at time.Time, tolerated int) string {
 	token := fmt.Sprintf("%s-%s-%d", name, instance, at.Unix())
+	if strings.Contains(r.Token, portsMark) {
+		token += portsMark
+	}
 	if n := r.continued(); n > 0 {
 		token += uncheckedMark + strconv.Itoa(n)
 	}

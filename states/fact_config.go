@@ -21,9 +21,12 @@ const RestoreNothing = "none"
 
 // Config is the part of the configuration that does not change while a machine exists.
 type Config struct {
-	ClientPort  int // usually 2379
-	PeerPort    int // usually 2380
-	OnTotalLoss TotalLoss
+	ClientPort int // usually 2379
+	PeerPort   int // usually 2380
+	HTTPPort   int // usually 2383; 0 without TLS, or if the port has another use
+	// SeparatePorts says whether the client port serves only gRPC. Unknown leaves that to the claim.
+	SeparatePorts Fact
+	OnTotalLoss   TotalLoss
 	// RestoreFrom is the archive with whose data a group without a claim starts, or RestoreNothing.
 	RestoreFrom string
 	// Existing are the addresses of a cluster that the group joins instead of forming one (--join).

@@ -63,6 +63,8 @@ type Disk struct {
 	// runs on a terminating instance.
 	LogDamaged bool
 	Unapproved bool // the data was restored for a review, and no server has started on it since its approval
+	// SeparatesPorts is that of the last [StartEtcd].
+	SeparatesPorts bool
 }
 
 // Loopback returns the address at which the server of an instance listens for clients while its data

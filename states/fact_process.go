@@ -34,6 +34,7 @@ type Process struct {
 	Detail   string // for display: exit status and last log lines
 	Quota    int64  // see [Database]; servers before 3.6 do not report it
 	Clients  string // the URLs at which it listens for clients, from its command line; empty if not known
+	HTTP     string // the URLs at which it listens only for HTTP clients; empty if it has none
 	Refused  string // why etcd does not start with the settings of the operator, in its own words
 	Rejected Rejection
 	Denied   *[]Denial // of the last minutes, by user. A pointer keeps the facts comparable

@@ -58,6 +58,9 @@ func (t *turn) recordName() string { return t.Name + "." + t.DNS.Zone }
 func clientService(tls bool) string { return "_etcd-client" + ssl(tls) }
 func peerService(tls bool) string   { return "_etcd-server" + ssl(tls) }
 
+// httpService is what Patroni looks up with the srv_suffix http.
+const httpService = "_etcd-client-ssl-http"
+
 func ssl(tls bool) string {
 	if tls {
 		return "-ssl"

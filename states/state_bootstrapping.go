@@ -63,6 +63,7 @@ func (t *turn) bootstrap() verdict {
 		v.commands = []Command{StartEtcd{
 			Minor: minor, Name: t.Self.ID, Address: t.Self.Address,
 			State: ClusterNew, Token: record.Token, Cluster: record.Members, Encryption: t.newEncryption(minor),
+			SeparatesPorts: t.separatesPorts(),
 		}}
 	}
 	return v
@@ -146,7 +147,7 @@ func (t *turn) claimToFollow() (*ClaimRecord, string, []Command) {
 // A group can have one instance more than it wants, because it launches a replacement first. Then one of them joins
 // later: the group may wait for this cluster before it terminates the old instance.
 func (t *turn) newClaim() ClaimRecord {
-	r := ClaimRecord{State: ClaimPending, Token: t.newToken() + StackMark(t.Group.Stack), Minor: t.Wanted}
+	r := ClaimRecord{State: ClaimPending, Token: t.newToken() + t.firstPortsMark() + StackMark(t.Group.Stack), Minor: t.Wanted}
 	for i := range t.Group.Instances {
 		if in := &t.Group.Instances[i]; in.InGroup && in.Up() {
 			r.Members = append(r.Members, ClaimMember{ID: in.ID, Address: in.Address})

@@ -102,7 +102,7 @@ func (t *turn) startEmpty(v *verdict, minor MinorVersion) {
 	if t.startDue() {
 		v.commands = append(v.commands, StartEtcd{
 			Minor: minor, Name: t.Self.ID, Address: t.Self.Address, State: ClusterExisting, Token: t.Name, Cluster: t.initialCluster(),
-			Plain: t.plainMembers(), Encryption: t.joinEncryption(minor), Migrating: t.isMigrating(),
+			Plain: t.plainMembers(), Encryption: t.joinEncryption(minor), Migrating: t.isMigrating(), SeparatesPorts: t.separatesPorts(),
 		})
 	}
 }

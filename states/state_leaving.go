@@ -269,6 +269,9 @@ func (t *turn) withdrawFromDNS(v *verdict) bool {
 		if left > slow { // each poll costs every member a quorum read, and many can leave together
 			v.needs.Cluster = restCluster
 		}
+		if left > 0 && read {
+			t.publishHTTPPort(v)
+		}
 		return left > 0
 	case t.hasTriedDNSSince(t.withdrawal.deadline(lifetime)):
 		return false

@@ -41,6 +41,7 @@ type benchPart struct {
 
 // benchParts are measured in each round, in the order of the table.
 var benchParts = []benchPart{
+	{"requests", (*bench).measureUsualRequests},
 	{"writes", (*bench).measureWrites},
 	{"cluster", (*bench).measureCluster},
 	{"loss", (*bench).measureLosses},
@@ -52,6 +53,7 @@ var benchParts = []benchPart{
 // namedParts are those that --only accepts.
 var namedParts = slices.Concat(benchParts, []benchPart{
 	{"operations", (*bench).measureCluster},
+	{"other-requests", (*bench).measureOtherRequests},
 	{"rest", (*bench).measureOnlyRest},
 	{"restore", (*bench).measureOnlyRestores},
 	{"tls", (*bench).measureTLS},

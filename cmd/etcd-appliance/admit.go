@@ -23,6 +23,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // admitFlags are the flags of admit.
@@ -162,6 +163,7 @@ func (f *admitFlags) showResult(c *command.Call, err error) error {
 	user := cmp.Or(f.user, f.User)
 	if w := &f.Written; err == nil && w.Cert != "" {
 		c.Output("endpoint", w.Endpoint)
+		c.Output("http_endpoint", w.HTTPEndpoint)
 		c.Output("ca_file", w.CA)
 		c.Output("cert_file", w.Cert)
 		c.Output("key_file", w.Key)
@@ -272,7 +274,7 @@ func showConnected(ctx context.Context, c *command.Call, port int) {
 	for _, id := range c.Stack.Instances() {
 		var sockets string
 		if err == nil {
-			sockets, err = shell(ctx, id, fmt.Sprintf(access.ListSockets, port))
+			sockets, err = shell(ctx, id, fmt.Sprintf(access.ListSockets, port, states.HTTPPortOf(port)))
 		}
 		for _, address := range access.Connected(sockets) {
 			if !c.Stack.HasAddress(address.String()) {

@@ -148,6 +148,7 @@ func (d *Dir) Inspect() states.Disk {
 	defer d.mu.Unlock()
 	rec, recErr := d.readRecord()
 	disk := states.Disk{Minor: rec.minor(), Name: rec.Name, Address: rec.Address, Joined: rec.Joined, Restored: rec.Restored, Replaced: rec.Replaced, Own: d.host.wrote(rec), Encryption: d.encryption()}
+	disk.SeparatesPorts = rec.SeparatePorts
 	if rec.Restored {
 		disk.Token = rec.Token
 	}
@@ -234,6 +235,7 @@ func (d *Dir) RecordStart(start states.StartEtcd) error {
 	rec.PeerTLS = d.tls && !start.Encryption.PlainPeers()
 	rec.Authority = d.authority && start.Encryption.HasCertificates()
 	same := rec == old
+	rec.SeparatePorts = start.SeparatesPorts
 	rec.Boot = d.host.boot
 	if rec == old {
 		return nil

@@ -39,8 +39,10 @@ type record struct {
 	Token    string `json:"token,omitempty"`    // --initial-cluster-token
 	PeerTLS  bool   `json:"peer_tls,omitempty"` // its peer URL is https
 	// Authority says that its certificates come from the cluster's key in KMS.
-	Authority bool   `json:"authority,omitempty"`
-	Boot      string `json:"boot,omitempty"` // boot ID of the machine when it was last started
+	Authority bool `json:"authority,omitempty"`
+	// SeparatePorts says that its client port serves only gRPC.
+	SeparatePorts bool   `json:"separate_ports,omitempty"`
+	Boot          string `json:"boot,omitempty"` // boot ID of the machine when it was last started
 }
 
 func (r record) minor() states.MinorVersion {

@@ -15,7 +15,7 @@ func (s *Supervisor) ShedClients(address string) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if stop, err = shed.Start(s.Inspect().PID, s.o.ClientPort, own); err != nil {
+	if stop, err = shed.Start(s.Inspect().PID, s.o.clientPorts(), own); err != nil {
 		return nil, explainShed(err)
 	}
 	return stop, nil
@@ -29,7 +29,7 @@ func (s *Supervisor) ResetClients(spared []string) error {
 			addresses = append(addresses, address)
 		}
 	}
-	if err := shed.Reset(s.Inspect().PID, s.o.ClientPort, addresses); err != nil {
+	if err := shed.Reset(s.Inspect().PID, s.o.clientPorts(), addresses); err != nil {
 		return explainShed(err)
 	}
 	return nil
@@ -37,12 +37,19 @@ func (s *Supervisor) ResetClients(spared []string) error {
 
 // Clients implements [effects.Process].
 func (s *Supervisor) Clients() (clients []string) {
-	peers, _ := shed.Peers(s.Inspect().PID, s.o.ClientPort) // a reset reports the same errors
+	peers, _ := shed.Peers(s.Inspect().PID, s.o.clientPorts()) // a reset reports the same errors
 	for _, peer := range peers {
 		clients = append(clients, peer.String())
 	}
 	slices.Sort(clients)
 	return slices.Compact(clients)
+}
+
+func (o *Options) clientPorts() []int {
+	if o.HTTPPort == 0 {
+		return []int{o.ClientPort}
+	}
+	return []int{o.ClientPort, o.HTTPPort}
 }
 
 func explainShed(err error) error {

@@ -33,7 +33,8 @@ var flags = []flag{
 	{"data-dir", "2.3", "", always, func(o *Options, _ *states.StartEtcd) string { return o.DataDir }},
 	// The listen URLs are IP addresses, since 3.2 refuses names (embed/config.go checkBindURLs).
 	{"listen-peer-urls", "2.3", "", always, func(o *Options, s *states.StartEtcd) string { return peerURL(o, s, listenAddress(o, s)) }},
-	{"listen-client-urls", "2.3", "", always, func(o *Options, s *states.StartEtcd) string { return clientURLs(o, s, clientAddress(o, s)) }},
+	{"listen-client-urls", "2.3", "", always, listenClientURLs},
+	{"listen-client-http-urls", "3.5.10", "", always, func(o *Options, s *states.StartEtcd) string { return valueIf(s.SeparatesPorts, httpURL(o, s)) }},
 	// Without this one etcd refuses listen-client-urls (embed/config.go ErrUnsetAdvertiseClientURLsFlag).
 	{"advertise-client-urls", "2.3", "", always, func(o *Options, s *states.StartEtcd) string { return clientURLs(o, s, s.Address) }},
 	{"initial-advertise-peer-urls", "2.3", "", always, func(o *Options, s *states.StartEtcd) string { return peerURL(o, s, s.Address) }},
@@ -103,6 +104,7 @@ func arguments(o *Options, start states.StartEtcd) []string {
 	if version.MinorOf() != start.Minor { // unknown: the first release of the minor has the fewest flags
 		version = states.Version{Major: start.Minor.Major, Minor: start.Minor.Minor}
 	}
+	start.SeparatesPorts = start.SeparatesPorts && !version.Less(firstSeparable)
 	var args []string
 	for _, f := range flags {
 		if !f.in(version) || f.when != always && f.when != kind {
@@ -182,6 +184,25 @@ func clientURLs(o *Options, s *states.StartEtcd, address string) string {
 	default:
 		return tls
 	}
+}
+
+// firstSeparable is the first release that gets --listen-client-http-urls.
+var firstSeparable = states.Version{Major: 3, Minor: 5, Patch: 10}
+
+// httpURL returns where a server listens for HTTP clients; empty while clients can connect without
+// TLS. The URL is not advertised, because gRPC clients would take it from the member list.
+func httpURL(o *Options, s *states.StartEtcd) string {
+	hasPort := o.HTTPPort != 0 && o.Clients.Cert != "" && !s.Encryption.PlainClients()
+	return valueIf(hasPort, url(true, clientAddress(o, s), o.HTTPPort))
+}
+
+// listenClientURLs includes the HTTP port until the ports are separate, so that clients can move to it.
+func listenClientURLs(o *Options, s *states.StartEtcd) string {
+	urls := clientURLs(o, s, clientAddress(o, s))
+	if http := httpURL(o, s); http != "" && !s.SeparatesPorts {
+		return urls + "," + http
+	}
+	return urls
 }
 
 func url(tls bool, address string, port int) string {

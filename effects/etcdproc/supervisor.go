@@ -30,6 +30,7 @@ type Options struct {
 	StateDir  string // for etcd.pid.json and etcd.log
 
 	ClientPort, PeerPort int
+	HTTPPort             int            // 0: none
 	Anywhere             bool           // listen on all addresses, since no interface has the address of the member
 	SnapshotCount        int            // etcd's --snapshot-count; 5000 when 0
 	ExtraArgs            []string       // appended to the flags of the supervisor
@@ -297,6 +298,7 @@ func (s *Supervisor) begin(l *live, minor states.MinorVersion, args []string, st
 	}
 	s.update(func(p *states.Process) {
 		*p = states.Process{Running: states.Yes, PID: l.id.PID, Minor: minor, Started: started, Exits: p.Exits, Quota: quotaOf(args), Clients: clients}
+		p.HTTP = valueOf("listen-client-http-urls", args)
 	})
 	go s.watchMemory(l)
 	go s.o.Wake()

@@ -157,8 +157,9 @@ func (l *lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// startupNotices are warnings of every start with the daemon's defaults, which would bury the real
-// ones (embed/config.go Validate, auth/store.go NewTokenProvider).
+// startupNotices are warnings of every start that need no action, and would bury the real ones
+// (embed/config.go Validate, auth/store.go NewTokenProvider). etcd prints the first also without TLS,
+// where it does not apply. With TLS, status has a note about the ports.
 var startupNotices = []string{
 	"Running http and grpc server on single port. This is not recommended for production.",
 	"simple token is not cryptographically signed",

@@ -83,7 +83,7 @@ func TestArguments_ReleaseHasThem(t *testing.T) {
 	text, err := os.ReadFile("testdata/flags.txt")
 	must(t, err)
 	files := tlsfiles.Files{Cert: "c", Key: "k", CA: "a"}
-	o := Options{DataDir: t.TempDir(), StateDir: t.TempDir(), ClientPort: 2379, PeerPort: 2380, SnapshotCount: 1, Clients: files, Peers: files, ClientCertAuth: true}
+	o := Options{DataDir: t.TempDir(), StateDir: t.TempDir(), ClientPort: 2379, PeerPort: 2380, HTTPPort: 2383, SnapshotCount: 1, Clients: files, Peers: files, ClientCertAuth: true}
 	must(t, os.MkdirAll(filepath.Join(o.DataDir, "member", "snap"), 0o700))
 	must(t, os.WriteFile(filepath.Join(o.DataDir, "member", "snap", "db"), nil, 0o600)) // there is something to defragment
 	given := map[string]bool{}
@@ -97,6 +97,7 @@ func TestArguments_ReleaseHasThem(t *testing.T) {
 		for _, state := range []states.ClusterState{states.ClusterNew, states.ClusterExisting, states.ClusterRestart} {
 			o.version = v
 			start := states.StartEtcd{Minor: v.MinorOf(), Name: "i-1", Address: "10.0.0.1", State: state, Token: "t", Cluster: []states.ClaimMember{{ID: "i-1", Address: "10.0.0.1"}}}
+			start.SeparatesPorts = true
 			args := arguments(&o, start)
 			o.version = states.Version{} // it may not be readable
 			for _, arg := range append(args, arguments(&o, start)...) {

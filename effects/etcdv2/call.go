@@ -23,8 +23,8 @@ type answer struct {
 // maxBody is larger than any list of this daemon.
 const maxBody = 1 << 20
 
-// open makes one request. An error means that there was no answer.
-func (e *Etcd) open(ctx context.Context, method, endpoint, path, contentType, body string) (*http.Response, error) {
+// openAt makes one request. An error means that there was no answer.
+func (e *Etcd) openAt(ctx context.Context, method, endpoint, path, contentType, body string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, endpoint+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -24,10 +25,11 @@ type Config struct {
 	Change time.Duration
 }
 
-// Etcd implements [effects.Etcd]. It has no state, and may be used concurrently.
+// Etcd implements [effects.Etcd]. It may be used concurrently.
 type Etcd struct {
-	config Config
-	client http.Client
+	config   Config
+	client   http.Client
+	separate sync.Map // the client URLs that serve only gRPC
 }
 
 var _ effects.Etcd = (*Etcd)(nil)

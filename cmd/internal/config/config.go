@@ -51,6 +51,8 @@ type Config struct {
 	DataDir string
 	// ClientPort is the TCP port of etcd for clients. Default 2379.
 	ClientPort int
+	// SeparatePorts says whether that port serves only gRPC. Default AutoPorts.
+	SeparatePorts Ports
 	// PeerPort is the TCP port of etcd for the other members. Default 2380.
 	PeerPort int
 	// SnapshotCount is the number of raft entries between two snapshots of etcd. Default 5000. The default of etcd 3.4 and 3.5 is
@@ -233,6 +235,9 @@ func (c *Config) validate() error {
 	if err := c.checkHealthAddress(); err != nil {
 		return err
 	}
+	if err := c.checkPorts(); err != nil {
+		return err
+	}
 	missing := c.FindServer()
 	if c.EtcdVersion.Known() {
 		if err := c.tlsFits(c.EtcdVersion); err != nil {
@@ -321,7 +326,7 @@ func (c *Config) checkHealthAddress() error {
 	port, _ := portOf(c.HealthAddress)
 	status, _ := portOf(c.StatusAddress)
 	if c.HealthAddress != "" && slices.Contains([]int{c.ClientPort, c.PeerPort, c.TLS.CertificatePort, status}, port) {
-		return cli.WithHint(fmt.Errorf("%s: %d is already in use", c.Source("health-address"), port), "use another port, such as 2383")
+		return cli.WithHint(fmt.Errorf("%s: %d is already in use", c.Source("health-address"), port), "use another port, such as 2384")
 	}
 	return nil
 }

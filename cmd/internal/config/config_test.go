@@ -51,7 +51,7 @@ func TestConfig_UsesDefaultsWithoutSettings(t *testing.T) {
 	got, _ := json.Marshal(c)
 	want, _ := json.Marshal(Config{
 		EtcdVersion: states.MinorVersion{Major: 3, Minor: 7}, DataDir: "/var/lib/etcd-appliance",
-		ClientPort: 2379, PeerPort: 2380, SnapshotCount: 5000, TagInterval: 5 * time.Minute, LaunchingHook: "etcd-appliance-launching", TerminatingHook: "etcd-appliance-terminating", StopGrace: 40 * time.Second, DNSTTL: time.Minute, DNSPropagation: time.Minute, ArchiveInterval: 5 * time.Second, CompactAfter: time.Hour, UpgradeSoak: 30 * time.Second,
+		ClientPort: 2379, SeparatePorts: AutoPorts, PeerPort: 2380, SnapshotCount: 5000, TagInterval: 5 * time.Minute, LaunchingHook: "etcd-appliance-launching", TerminatingHook: "etcd-appliance-terminating", StopGrace: 40 * time.Second, DNSTTL: time.Minute, DNSPropagation: time.Minute, ArchiveInterval: 5 * time.Second, CompactAfter: time.Hour, UpgradeSoak: 30 * time.Second,
 		OnTotalLoss: states.HaltOnTotalLoss, OnQuorumLoss: "wait", RecoverAfter: 5 * time.Minute, ReplaceUnhealthyAfter: 10 * time.Minute, StatusAddress: "127.0.0.1:2381", LogFormat: "auto", LogLevel: "info", Address: "private",
 		TLS: TLS{RenewEvery: 24 * time.Hour, Authentication: true},
 	})
@@ -98,7 +98,7 @@ func TestConfig_IsEqualFromAllSources(t *testing.T) {
 		"active-regions": "eu-central-1", "address": "public", "peer-security-group": "sg-0123456789abcdef0", "cluster-name": "releaseetcd", "group": "my group", "hosted-zone": "elephant.example.org.", "bucket": "my-claims",
 		"archive": "s3://my-backups/prod", "restore-from": "none", "join": "10.0.0.5", "archive-interval": "8s", "compact-after": "2h", "on-total-loss": "new", "etcd-version": "3.7.3", "etcd-version-prev": "3.6", "etcd-dir": dir, "data-dir": "/data",
 		"etcd-arg": "--quota-backend-bytes=1", "dry-run": "true", "status-address": "127.0.0.2:2382", "log-format": "json", "log-level": "debug",
-		"client-port": "12379", "peer-port": "12380", "snapshot-count": "7", "stop-grace": "3s", "dns-ttl": "4s", "dns-propagation": "2s", "health-address": "127.0.0.1:12383", "upgrade-soak": "6s", "tag-interval": "7s", "launching-hook": "enter", "terminating-hook": "leave", "replace-unhealthy-after": "9m", "on-quorum-loss": "recover", "recover-after": "8m", "pass-etcd-env": "true",
+		"client-port": "12379", "separate-ports": "off", "peer-port": "12380", "snapshot-count": "7", "stop-grace": "3s", "dns-ttl": "4s", "dns-propagation": "2s", "health-address": "127.0.0.1:12383", "upgrade-soak": "6s", "tag-interval": "7s", "launching-hook": "enter", "terminating-hook": "leave", "replace-unhealthy-after": "9m", "on-quorum-loss": "recover", "recover-after": "8m", "pass-etcd-env": "true",
 		"log-group": "/etcd/a", "archive-kms-key": "alias/archive", "signal-stack": "etcd",
 		"cert-file": certs + "/server.pem", "key-file": certs + "/server.key", "trusted-ca-file": certs + "/ca.pem", "client-cert-auth": "true",
 		"peer-cert-file": certs + "/both.pem", "peer-key-file": certs + "/both.key", "peer-trusted-ca-file": certs + "/ca.pem",
@@ -339,7 +339,7 @@ func TestConfig_RejectsContradictorySettings(t *testing.T) {
 		{"status on a port of etcd", []string{"--status-address=0.0.0.0:2379"}, nil, "flag --status-address: 2379 is an etcd port", "such as 2381"},
 		{"status on a port of etcd, all addresses", []string{"--status-address=:2380"}, nil, "flag --status-address: 2380 is an etcd port", "such as 2381"},
 		{"certificates without a key", []string{"--certificate-port=2382", "--client-cert-auth"}, nil, "flag --certificate-port: no key signs certificates", "--authority-key"},
-		{"health check on a port of etcd", []string{"--health-address=:2379"}, nil, "flag --health-address: 2379 is already in use", "such as 2383"},
+		{"health check on a port of etcd", []string{"--health-address=:2379"}, nil, "flag --health-address: 2379 is already in use", "such as 2384"},
 		{"certificates on a port of etcd", []string{"--authority-key=alias/etcd", "--certificate-port=2379"}, nil, "flag --certificate-port: 2379 is already in use", "such as 2382"},
 		{"regions without a name", nil, map[string]string{"ACTIVE_REGIONS": "eu-central-1,eu-west-1"},
 			"environment variable ACTIVE_REGIONS: several regions, and no --cluster-name", "the same name in all regions"},

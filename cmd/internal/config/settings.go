@@ -144,6 +144,9 @@ func networkFlags(fs *pflag.FlagSet, c *Config) {
 		"which of the instance's IP addresses its member advertises")
 	define(fs, "client-port PORT", &c.ClientPort, "2379", ParsePort, "etcd client port",
 		"It must be the same on all instances.")
+	define(fs, "separate-ports auto|on|off", &c.SeparatePorts, "auto", OneOf(AutoPorts, SeparatePorts, SharedPorts),
+		"with TLS, serve only gRPC on the client port, which is twice as fast",
+		"HTTP clients use the client port plus 4, usually 2383, which is open with every value. With auto, only a cluster that was first started empty and with TLS separates them.")
 	define(fs, "peer-port PORT", &c.PeerPort, "2380", ParsePort, "etcd peer port",
 		"It must be the same on all instances.")
 	define(fs, "dns-ttl DURATION", &c.DNSTTL, "60s", ParseDuration, "TTL of the DNS records",
@@ -152,7 +155,7 @@ func networkFlags(fs *pflag.FlagSet, c *Config) {
 		"time that Route 53 needs to apply a change",
 		"A member that leaves keeps serving for this long plus the TTL.")
 	define(fs, "health-address ADDRESS", &c.HealthAddress, "off", parseStatusAddress,
-		"IP address and port for a load balancer's health checks, such as 0.0.0.0:2383")
+		"IP address and port for a load balancer's health checks, such as 0.0.0.0:2384")
 }
 
 func repairFlags(fs *pflag.FlagSet, c *Config) {

@@ -111,7 +111,7 @@ func publishedExactly(ctx context.Context, t *testing.T, r *rig.Rig, n int) (ide
 	name, want := r.Name()+".", map[string][]string{}
 	for _, i := range v.InService() {
 		want["A "+name] = append(want["A "+name], i.Address)
-		for service, port := range map[string]int{"_etcd": 2379, "_etcd-client-ssl": 2379, "_etcd-server-ssl": 2380} {
+		for service, port := range map[string]int{"_etcd": 2379, "_etcd-client-ssl": 2379, "_etcd-client-ssl-http": 2383, "_etcd-server-ssl": 2380} {
 			key := "SRV " + service + "._tcp." + name
 			want[key] = append(want[key], fmt.Sprintf("1 1 %d %s.", port, i.DNSName))
 		}

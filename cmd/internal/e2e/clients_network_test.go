@@ -56,7 +56,7 @@ func startInNamespace(ctx context.Context, t *testing.T) (*rig.Rig, *lateDNS) {
 		Args: []string{"--dns-ttl=10s", "--dns-propagation=60s", certificatePort, noAuthentication},
 		Prepare: func(i localcloud.Instance, disk string) ([]string, error) {
 			err := os.WriteFile(filepath.Join(disk, "group"), fmt.Append(nil, groupOf(i.PrivateIP)), 0o600)
-			return []string{"--health-address=" + i.PrivateIP + ":2383"}, err
+			return []string{"--health-address=" + i.PrivateIP + ":2384"}, err
 		},
 	}, 3)
 	late := startLateDNS(ctx, t, r)
@@ -101,7 +101,7 @@ func startLateDNS(ctx context.Context, t *testing.T, r *rig.Rig) *lateDNS {
 	t.Helper()
 	late := &lateDNS{}
 	publish := func(after time.Duration) {
-		for name, kind := range map[string]uint16{r.Name(): dns.TypeA, "_etcd-client-ssl._tcp." + r.Name(): dns.TypeSRV} {
+		for name, kind := range map[string]uint16{r.Name(): dns.TypeA, "_etcd-client-ssl-http._tcp." + r.Name(): dns.TypeSRV} {
 			if m, err := dns.Exchange(new(dns.Msg).SetQuestion(name+".", kind), r.Cloud.DNS()); err == nil {
 				time.AfterFunc(after, func() { late.answers.Store(m.Question[0], m.Answer) })
 			}
@@ -155,13 +155,13 @@ func firewall(t *testing.T, name, rules string) (undo func()) {
 
 // pinClients lets clients connect to only one member. Our own programs mark their packets.
 func pinClients(t *testing.T, to *clusterview.Instance) (undo func()) {
-	return firewall(t, "pin", fmt.Sprintf("meta skgid < %d ip dscp != 3 ip daddr != { %s, %s } tcp dport 2379 reject with tcp reset",
+	return firewall(t, "pin", fmt.Sprintf("meta skgid < %d ip dscp != 3 ip daddr != { %s, %s } tcp dport { 2379, 2383 } reject with tcp reset",
 		firstGroup, to.Address, balancerAddress))
 }
 
 // cutOff drops everything between an instance and the others. Clients and AWS still reach it.
 func cutOff(t *testing.T, in *clusterview.Instance) (heal func()) {
-	return firewall(t, "partition", fmt.Sprintf(`meta skgid %[1]d ip daddr != %[2]s tcp dport 2379-2381 LOSE
+	return firewall(t, "partition", fmt.Sprintf(`meta skgid %[1]d ip daddr != %[2]s tcp dport 2379-2383 LOSE
 		meta skgid >= %[3]d meta skgid != %[1]d ip daddr %[2]s LOSE`, groupOf(in.Address), in.Address, firstGroup))
 }
 

@@ -275,7 +275,7 @@ func (e *event) startBalancer() {
 		timeout client 350s
 		timeout server 350s
 		retries 0
-		default-server check port 2383 inter 5s rise 2 fall 2 on-marked-down shutdown-sessions
+		default-server check port 2384 inter 5s rise 2 fall 2 on-marked-down shutdown-sessions
 `
 	for _, in := range e.Latest().InService() {
 		config += fmt.Sprintf("server %s %s:2379\n", in.ID, in.Address)

@@ -304,7 +304,7 @@ func (e *event) isRefreshed() {
 		old = slices.DeleteFunc(old, func(in clusterview.Instance) bool {
 			stopped := e.EtcdPID(in.ID) == 0
 			if stopped {
-				firewall(e.t, "gone_"+in.ID[2:], "ip daddr "+in.Address+" tcp dport 2379 LOSE")
+				firewall(e.t, "gone_"+in.ID[2:], "ip daddr "+in.Address+" tcp dport { 2379, 2383 } LOSE")
 			}
 			return stopped
 		})

@@ -114,7 +114,11 @@ func (n *neighbour) checkKubeadm() {
 
 	// This machine is no node, so other checks fail.
 	const preflight = phase + "preflight --dry-run --ignore-preflight-errors=all"
-	if out := n.run(preflight); strings.Contains(out, "ExternalEtcd") {
+	if out := n.run(preflight); strings.Count(out, "ExternalEtcd") != 1 || !strings.Contains(out, "ExternalEtcdVersion") {
+		n.t.Errorf("the check that the manual skips is not the only one that fails:\n%s", out)
+	}
+	// With httpEndpoints, a newer kubeadm sends that check to the HTTP port.
+	if out := n.run("sed -i s/:2379/:2383/ kubeadm.yaml; " + preflight); strings.Contains(out, "ExternalEtcd") {
 		n.t.Errorf("kubeadm does not accept the cluster:\n%s", out)
 	}
 	if out := n.run("rm kubernetes/pki/etcd/kubernetes.key; " + preflight); !strings.Contains(out, "ExternalEtcdVersion") {

@@ -107,7 +107,7 @@ func (o outage) test(t *testing.T) {
 	t.Logf("after the outage: complete certificate in %s, in service in %s", named, time.Since(back))
 	client := r.Options().TLS.Clone()
 	client.ServerName = r.Name()
-	get, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+in.Address+":2379/health", nil)
+	get, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+in.Address+":2383/health", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -146,6 +146,9 @@ func (c *completions) count() map[string]int {
 func clusterIs(ctx context.Context, t *testing.T, r *rig.Rig, minor string) {
 	t.Helper()
 	url := r.Latest().InService()[0].Etcd.URL + "/version"
+	if strings.HasPrefix(url, "https://") {
+		url = strings.Replace(url, ":2379", ":2383", 1)
+	}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: r.Options().TLS, DisableKeepAlives: true}}
 	eventually(ctx, t, func() error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)

@@ -210,7 +210,7 @@ func refusedWithoutCertificate(ctx context.Context, t *testing.T, s *secured, ad
 		"none":     {RootCAs: s.ca.Pool()},
 		"stranger": {RootCAs: s.ca.Pool(), GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }},
 	} {
-		for _, port := range []string{"2379", "2380"} {
+		for _, port := range []string{"2379", "2380", "2383"} {
 			conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", net.JoinHostPort(address, port))
 			if err == nil { // with TLS 1.3 the client sees the rejection only in the first response
 				_ = conn.SetDeadline(time.Now().Add(5 * time.Second))

@@ -19,18 +19,18 @@ import (
 // shedder holds the sockets that take new connections away from a server.
 type shedder struct {
 	pid, pidfd int
-	port       int
+	ports      []int
 	own        netip.Addr
 	diverted   map[string]*os.File // by the name of the server's listener
 }
 
-// Start resets the connections to a port of a process, and all new ones until stop is called or this
+// Start resets the connections to some ports of a process, and all new ones until stop is called or this
 // process ends. It spares connections from the address own, and from a [Dialer].
-func Start(pid, port int, own netip.Addr) (stop func(), err error) {
+func Start(pid int, ports []int, own netip.Addr) (stop func(), err error) {
 	if !own.Is4() {
 		return nil, fmt.Errorf("%s is not an IPv4 address", own)
 	}
-	s := &shedder{pid: pid, port: port, own: own, diverted: map[string]*os.File{}}
+	s := &shedder{pid: pid, ports: ports, own: own, diverted: map[string]*os.File{}}
 	if s.pidfd, err = unix.PidfdOpen(pid, 0); err != nil {
 		return nil, os.NewSyscallError("pidfd_open", err)
 	}
@@ -57,24 +57,24 @@ func Start(pid, port int, own netip.Addr) (stop func(), err error) {
 	}, nil
 }
 
-// Reset resets the open connections to a port of a process once, except those from some addresses.
+// Reset resets the open connections to some ports of a process once, except those from some addresses.
 // It does not spare a [Dialer], because any client can mark its packets.
-func Reset(pid, port int, spared []netip.Addr) error {
-	return eachConnection(pid, port, func(peer netip.Addr, fd int) {
+func Reset(pid int, ports []int, spared []netip.Addr) error {
+	return eachConnection(pid, ports, func(peer netip.Addr, fd int) {
 		if !slices.Contains(spared, peer) {
 			reset(fd)
 		}
 	})
 }
 
-// Peers returns the address of each open connection to a port of a process.
-func Peers(pid, port int) (peers []netip.Addr, err error) {
-	err = eachConnection(pid, port, func(peer netip.Addr, _ int) { peers = append(peers, peer) })
+// Peers returns the address of each open connection to some ports of a process.
+func Peers(pid int, ports []int) (peers []netip.Addr, err error) {
+	err = eachConnection(pid, ports, func(peer netip.Addr, _ int) { peers = append(peers, peer) })
 	return peers, err
 }
 
-func eachConnection(pid, port int, f func(peer netip.Addr, fd int)) (err error) {
-	s := &shedder{pid: pid, port: port}
+func eachConnection(pid int, ports []int, f func(peer netip.Addr, fd int)) (err error) {
+	s := &shedder{pid: pid, ports: ports}
 	if s.pidfd, err = unix.PidfdOpen(pid, 0); err != nil {
 		return os.NewSyscallError("pidfd_open", err)
 	}
@@ -118,7 +118,7 @@ func (s *shedder) sweep() error {
 	})
 }
 
-// eachSocket calls f with a duplicate of each socket that the process has on the port.
+// eachSocket calls f with a duplicate of each socket that the process has on the ports.
 func (s *shedder) eachSocket(f func(name string, fd int) error) error {
 	dir := fmt.Sprintf("/proc/%d/fd/", s.pid)
 	entries, err := os.ReadDir(dir)
@@ -138,7 +138,7 @@ func (s *shedder) eachSocket(f func(name string, fd int) error) error {
 		if err != nil {
 			return os.NewSyscallError("pidfd_getfd", err)
 		}
-		if local, _ := unix.Getsockname(fd); int(addressOf(local).Port()) == s.port {
+		if local, _ := unix.Getsockname(fd); slices.Contains(s.ports, int(addressOf(local).Port())) {
 			err = f(name, fd)
 		}
 		if err := errors.Join(err, unix.Close(fd)); err != nil {

@@ -67,7 +67,7 @@ func TestStart_ResetsOnlyClientsUntilStopped(t *testing.T) {
 		}
 		open := connect(t, c.from, c.to)
 		expect("before", open(), nil)
-		stop, err := Start(os.Getpid(), server.Addr().(*net.TCPAddr).Port, own)
+		stop, err := Start(os.Getpid(), []int{1, server.Addr().(*net.TCPAddr).Port}, own)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func TestPeers_ListsOpenConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer accepted.Close()
-	peers, err := Peers(os.Getpid(), int(server.Port()))
+	peers, err := Peers(os.Getpid(), []int{int(server.Port())})
 	if got := fmt.Sprint(peers); err != nil || got != "[127.0.0.9]" {
 		t.Errorf("got %s, %v", got, err)
 	}

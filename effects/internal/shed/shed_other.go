@@ -8,10 +8,10 @@ import (
 )
 
 // Start fails: the daemon runs only on Linux.
-func Start(int, int, netip.Addr) (stop func(), err error) { return nil, errors.ErrUnsupported }
+func Start(int, []int, netip.Addr) (stop func(), err error) { return nil, errors.ErrUnsupported }
 
 // Reset fails likewise.
-func Reset(int, int, []netip.Addr) error { return errors.ErrUnsupported }
+func Reset(int, []int, []netip.Addr) error { return errors.ErrUnsupported }
 
 // Peers fails likewise.
-func Peers(int, int) ([]netip.Addr, error) { return nil, errors.ErrUnsupported }
+func Peers(int, []int) ([]netip.Addr, error) { return nil, errors.ErrUnsupported }

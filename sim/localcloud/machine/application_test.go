@@ -182,7 +182,7 @@ func (a *application) logsInWithPassword(t *testing.T) {
 	_, password, _ := strings.Cut(strings.TrimSpace(out), "ETCDCTL_USER=web:")
 	a.onHost(t, "renews it every 8 hours.*exit 0", printedLine(t, out, "etcd-appliance cert"))
 	a.onHost(t, "^active\nexit 0", "systemctl is-active etcd-certificate-client.timer")
-	const post = "curl -sS --cacert /etc/web/ca.pem --cert /etc/web/client.pem --key /etc/web/client.key https://apps.etcd-apps.internal:2379/v3/auth/authenticate -d "
+	const post = "curl -sS --cacert /etc/web/ca.pem --cert /etc/web/client.pem --key /etc/web/client.key https://apps.etcd-apps.internal:2383/v3/auth/authenticate -d "
 	a.onHost(t, `"token"`, post+`'{"name": "web", "password": "`+password+`"}'`)
 	a.onHost(t, "authentication failed", post+`'{"name": "web", "password": ""}'`)
 	a.awaitStatus(t, "^Healthy")

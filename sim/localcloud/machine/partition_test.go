@@ -56,7 +56,7 @@ func cutsFromAWS(t *testing.T, c *cluster) {
 	heal(t, m)
 }
 
-// refusesStranger checks that the security group of the template allows clients to reach port 2379, and only members to reach 2380 and 2381.
+// refusesStranger checks that the security group of the template allows clients to reach ports 2379 and 2383, and only members to reach 2380 and 2381.
 func refusesStranger(t *testing.T, c *cluster) {
 	m, other := c.follower(t), c.leader(t)
 	sh(t, m, "ip address add 10.0.9.9/16 dev eth0")
@@ -65,7 +65,7 @@ func refusesStranger(t *testing.T, c *cluster) {
 		const try = "curl --silent --output /dev/null --max-time 2 --write-out '%{time_connect}' "
 		return sh(t, m, try+"--interface "+from+" http://"+other.Address+":"+port+" || true") != "0.000000"
 	}
-	for port, isForClients := range map[string]bool{"2379": true, "2380": false, "2381": false} {
+	for port, isForClients := range map[string]bool{"2379": true, "2380": false, "2381": false, "2383": true} {
 		if !connects(m.Address, port) {
 			t.Errorf("a member cannot connect to port %s", port)
 		}

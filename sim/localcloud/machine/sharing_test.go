@@ -116,7 +116,7 @@ func (s *sharing) areConfined(t *testing.T) {
 // locks takes and releases a lock through the JSON gateway.
 func (s *sharing) locks(t *testing.T) {
 	t.Helper()
-	const post = "curl -sS --cacert /etc/dashboard/ca.pem --cert /etc/dashboard/client.pem --key /etc/dashboard/client.key https://shared.etcd-shared.internal:2379/v3/"
+	const post = "curl -sS --cacert /etc/dashboard/ca.pem --cert /etc/dashboard/client.pem --key /etc/dashboard/client.key https://shared.etcd-shared.internal:2383/v3/"
 	login := s.dashboard.onHost(t, `"token"`, post+`auth/authenticate -d '{"name": "dashboard", "password": "`+s.password+`"}'`)
 	token := " -H 'Authorization: " + regexp.MustCompile(`"token":"(.+?)"`).FindStringSubmatch(login)[1] + "'"
 	held := s.dashboard.onHost(t, `"key"`, post+`lock/lock -d '{"name": "`+base64.StdEncoding.EncodeToString([]byte("/locks/report"))+`"}'`+token)

@@ -48,6 +48,9 @@ func (a *Application) printRoleStep(ctx context.Context, c *config.Config, app *
 		remark(out, fmt.Sprintf("%s gets certificates for that user, each valid for %s.", role, describeLife(app.Life)))
 	}
 	from := clusterAddress(ctx, c)
+	if a.NoUser {
+		remark(out, "Clients that use HTTP and not gRPC connect to "+httpEndpoint(c, from)+".")
+	}
 	if port := c.TLS.CertificatePort; port != 0 && port != usualPort {
 		from += fmt.Sprintf(":%d", port)
 	}

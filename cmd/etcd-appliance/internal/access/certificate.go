@@ -73,6 +73,8 @@ type Certificate struct {
 type Written struct {
 	// The cluster's client URL.
 	Endpoint string `json:"endpoint"`
+	// The URL for clients of etcd's JSON gateway, and for other HTTP requests.
+	HTTPEndpoint string `json:"http_endpoint"`
 	// The path of the CA certificate.
 	CA string `json:"ca_file"`
 	// The path of the certificate.
@@ -219,6 +221,7 @@ func (f *Certificate) printSettings(ctx context.Context, c *config.Config, out i
 		address = clusterAddress(ctx, c)
 	}
 	f.Written.Endpoint = fmt.Sprintf("https://%s:%d", address, c.ClientPort)
+	f.Written.HTTPEndpoint = httpEndpoint(c, address)
 	f.Written.CA = filepath.Join(dir, "ca.pem")
 	f.Written.Cert = filepath.Join(dir, f.name()+".pem")
 	f.Written.Key = filepath.Join(dir, f.name()+".key")
@@ -231,10 +234,17 @@ export ETCDCTL_CACERT=%[5]s/ca.pem ETCDCTL_CERT=%[5]s/%[1]s.pem ETCDCTL_KEY=%[5]
 #   --etcd-servers=https://%[3]s:%[4]d --etcd-cafile=%[5]s/ca.pem
 #   --etcd-certfile=%[5]s/%[1]s.pem --etcd-keyfile=%[5]s/%[1]s.key
 
+# Clients that use HTTP and not gRPC, such as Patroni, APISIX and curl, connect to
+#   %[7]s
+
 # Your own programs need keepalive, or they hang for 15 minutes when an instance dies.
 # Examples for Go, Python and Node: %[6]sclients.md
-`, f.name(), first, address, c.ClientPort, cli.Quote(dir), docs.Pages)
+`, f.name(), first, address, c.ClientPort, cli.Quote(dir), docs.Pages, f.Written.HTTPEndpoint)
 	return nil
+}
+
+func httpEndpoint(c *config.Config, address string) string {
+	return fmt.Sprintf("https://%s:%d", address, cmp.Or(c.HTTPPortWithTLS(), c.ClientPort))
 }
 
 // clusterAddress returns the DNS name of the cluster, or a placeholder.

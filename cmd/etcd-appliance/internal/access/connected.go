@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ListSockets is a script that prints the input of [Connected].
-const ListSockets = `cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "01" && $2 ~ /:%04X$/ { sub(/:.*/, "", $3); print $3 }' | sort -u | head -n 500`
+// ListSockets is a script that prints the input of [Connected], for two ports.
+const ListSockets = `cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "01" && $2 ~ /:(%04X|%04X)$/ { sub(/:.*/, "", $3); print $3 }' | sort -u | head -n 500`
 
 // Connected returns the addresses in the output of [ListSockets]. The kernel prints each four bytes as
 // a number, and both architectures are little-endian.

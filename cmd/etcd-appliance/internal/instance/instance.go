@@ -156,6 +156,7 @@ func rules(c *config.Config) states.Config {
 	server := etcdproc.Options{ExtraArgs: c.EtcdArgs, PassEnv: c.PassEtcdEnv, HasAuthority: c.HasAuthority()}
 	return states.Config{
 		ClientPort: c.ClientPort, PeerPort: c.PeerPort, Public: c.Address == config.PublicAddress,
+		HTTPPort: c.HTTPPort(), SeparatePorts: c.SeparatePorts.AreSeparate(),
 		TTL: c.DNSTTL, Propagation: c.DNSPropagation,
 		ClientTLS: c.TLS.Clients.Cert != "", PeerTLS: c.TLS.Peers.Cert != "", Authority: c.HasAuthority(),
 		Enforces:    c.HasAuthority() && c.TLS.Authentication,
@@ -212,7 +213,7 @@ func etcdOptions(c config.Config, dir *datadir.Dir, log zerolog.Logger, wake fun
 		listens["certificate-port"] = fmt.Sprintf("0.0.0.0:%d", c.TLS.CertificatePort)
 	}
 	return etcdproc.Options{
-		ServerDir: c.EtcdDir, DataDir: dir.EtcdDir(), StateDir: c.DataDir, ClientPort: c.ClientPort, PeerPort: c.PeerPort,
+		ServerDir: c.EtcdDir, DataDir: dir.EtcdDir(), StateDir: c.DataDir, ClientPort: c.ClientPort, PeerPort: c.PeerPort, HTTPPort: c.HTTPPort(),
 		SnapshotCount: c.SnapshotCount, ExtraArgs: c.ServerArgs(), ArgsFrom: c.Source("etcd-arg"), PassEnv: c.PassEtcdEnv, Grace: c.StopGrace, Listens: listens,
 		Anywhere: c.Address == config.PublicAddress, Clients: c.TLS.Clients, ClientCertAuth: c.TLS.ClientCertAuth, Peers: c.TLS.Peers, HasAuthority: c.HasAuthority(),
 		Log: log.With().Str("component", "etcd").Logger(), Wake: wake, Now: time.Now,

@@ -20,7 +20,7 @@ func (b *Board) Status(s *Snapshot) Status {
 		Member: s.own(), Disk: s.disk(), Database: s.database(), Archived: f.Archive.Configured, Archive: s.archive(), Verification: s.verification(), Etcd: s.etcd(), Members: s.members(), Upgrade: s.upgrade(), Group: s.group(), DNS: b.dns(s),
 		Clients: s.clients(), Certificates: b.Certificates(), Decisions: some(s.Decisions), Events: s.Events, Migration: b.migration(s),
 		ClientCertificates: b.firstIssued(s.Ended, f.Disk.Trust), CAKeys: strings.Fields(string(f.Disk.Trust)),
-		Authentication: s.authentication(), Denied: s.denied(),
+		Authentication: s.authentication(), Denied: s.denied(), SeparatePorts: s.separatePorts(),
 	}
 	status.Reports, status.Remedies = splitRemedies(s.Decision.Reports)
 	status.Restored, status.Rejected = f.Archive.Restored, s.rejected()

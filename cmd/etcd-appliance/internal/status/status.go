@@ -71,6 +71,8 @@ type Status struct {
 	Database *Database `json:"database,omitempty"`
 	// Whether etcd's authentication is enabled. Omitted until the daemon knows, and before etcd 3.5.
 	Authentication *bool `json:"authentication,omitempty"`
+	// Whether the client port serves only gRPC. Omitted while no server runs with TLS for all clients.
+	SeparatePorts *bool `json:"separate_ports,omitempty"`
 	// Whether the cluster has an archive.
 	Archived bool `json:"archived"`
 	// The progress of the archive. Only the leader has it.

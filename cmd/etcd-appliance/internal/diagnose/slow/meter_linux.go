@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // meter counts the bytes of a server's connections, by the address of the client. It compares the
@@ -39,7 +41,8 @@ func newMeter(server netip.AddrPort) (*meter, error) {
 // count adds what a connection has moved since it was last seen.
 func (m *meter) count(c connection) {
 	isToServer := c.local.Addr() == m.server.Addr() || c.local.Addr().IsLoopback() && !m.server.Addr().IsLoopback()
-	if !isToServer || c.local.Port() != m.server.Port() {
+	isToClientPort := c.local.Port() == m.server.Port() || int(c.local.Port()) == states.HTTPPortOf(int(m.server.Port()))
+	if !isToServer || !isToClientPort {
 		return
 	}
 	before, total := m.seen[c.cookie], m.moved[c.remote]

@@ -41,6 +41,7 @@ func (b *Server) Handler() http.Handler {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w)(b.Latest().Ready(b.Now()))
 	})
+	mux.HandleFunc("GET /takes-clients", b.health)
 	mux.HandleFunc("GET /status", b.serveJSON(func(_ *http.Request, s *status.Snapshot) ([]byte, error) {
 		return json.MarshalIndent(b.Status(s), "", "  ")
 	}))

@@ -76,6 +76,10 @@ func (s *Session) showAccess(k *stack) {
 	p := k.parameters
 	s.Output("endpoint", k.output("Endpoint"))
 	s.say("Clients in %s connect to %s", p.clients(), k.output("Endpoint"))
+	if http := k.output("HttpEndpoint"); http != "" && http != k.output("Endpoint") {
+		s.Output("http_endpoint", http)
+		s.say("Clients that use HTTP and not gRPC connect to %s", http)
+	}
 	prefix := "--prefix /app/ "
 	source, _ := p.source()
 	switch isOn, _ := p.authentication(); {

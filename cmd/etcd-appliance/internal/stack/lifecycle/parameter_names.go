@@ -27,6 +27,7 @@ const (
 	paramClientCidr3           = "ClientCidr3"
 	paramClientSecurityGroup   = "ClientSecurityGroup"
 	paramTLS                   = "Tls"
+	paramSeparatePorts         = "SeparatePorts"
 	paramAuthentication        = "Authentication"
 	paramAuthorityKeyArn       = "AuthorityKeyArn"
 	paramOperatorRole          = "OperatorRole"

@@ -71,7 +71,7 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	for _, step := range []func(context.Context) error{
 		u.planTemplate, u.planParameters, u.checkJoin, u.checkSize, u.planSoftware, u.planRootDevice,
 		u.observe, u.planEmptyStart, u.checkAuthentication, u.checkVersion, u.checkSettings, u.checkSpace, u.checkSpeed, u.checkBin,
-		u.checkClients, u.warnOfLostClients, u.checkKey,
+		u.checkClients, u.warnOfLostClients, u.checkPorts, u.checkKey,
 		u.planChanges, u.checkReadable, u.checkChanges, u.checkRenewals, u.checkHealth, u.checkLosses,
 	} {
 		err := step(ctx)

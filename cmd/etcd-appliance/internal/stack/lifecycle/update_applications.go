@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/docs"
 )
 
 // checkRenewals objects to an update after which applications with IAM roles get no certificates.
@@ -40,6 +41,21 @@ func (u *update) warnOfLostClients(context.Context) error {
 	if len(names) > 0 {
 		u.warn("these applications lose access%s: %s", unlessIn(p[paramClientSecurityGroup]), list(names))
 	}
+	return nil
+}
+
+// checkPorts refuses to separate the ports before clients could move, and says who must have moved.
+func (u *update) checkPorts(context.Context) error {
+	if !u.changed(paramSeparatePorts) || u.parameters[paramSeparatePorts] != "on" {
+		return nil
+	}
+	if _, hasHTTPPort := u.stack.parameters[paramSeparatePorts]; !hasHTTPPort {
+		return u.object("update to this release first, and move the HTTP clients to port 2383", "the members have no port for HTTP clients yet")
+	}
+	if u.parameters[paramTLS] != "on" {
+		return refuse("leave it out", "without TLS, %s gains nothing", paramSeparatePorts)
+	}
+	u.warn("port 2379 stops serving HTTP. Patroni, APISIX, kubeadm's checks and curl must use port 2383 by then: %sclients.md#separate-the-ports", docs.Pages)
 	return nil
 }
 

@@ -24,7 +24,7 @@ var ownedSettings = map[string]string{
 	"cluster-name": paramStackVersion, "hosted-zone": paramHostedZoneID, "archive": paramArchiveBucket, "restore-from": paramRestoreFrom,
 	"join": paramJoin, "etcd-version": paramEtcdVersion, "etcd-version-prev": paramEtcdVersionPrev, "on-quorum-loss": paramOnQuorumLoss,
 	"log-group": paramCloudWatch, "active-regions": paramActiveRegions, "peer-security-group": paramActiveRegions, "signal-stack": paramWaitForCluster,
-	"replace-unhealthy-after": paramReplaceUnhealthyAfter, "health-address": paramLoadBalancer, "certificate-port": paramRoleCertificates,
+	"replace-unhealthy-after": paramReplaceUnhealthyAfter, "separate-ports": paramSeparatePorts, "certificate-port": paramRoleCertificates,
 	"authority-key": paramAuthorityKeyArn, "authentication": paramAuthentication,
 }
 
@@ -35,6 +35,7 @@ var fixedSettings = map[string]string{
 	"client-port":      "it must match on all members, and the security group and the load balancer use 2379",
 	"peer-port":        "it must match on all members, and the security group uses 2380",
 	"status-address":   "the daemons and the commands reach each other on 0.0.0.0:2381",
+	"health-address":   "the load balancer checks the status port",
 	"data-dir":         "the data volume is mounted at /var/lib/etcd-appliance, and the daemon can keep data nowhere else",
 	"etcd-dir":         "the release installs its servers in /opt/etcd",
 	"launching-hook":   "no daemon would complete the group's launching hook",

@@ -55,7 +55,6 @@ type Values struct {
 	Part                            string // 1 or 2 selects a part of the operator's policy; empty: the whole policy
 
 	CertificatePort string // where applications get certificates; empty: nowhere
-	HealthAddress   string // for a load balancer; empty: there is none
 
 	LogGroup      string // empty: nothing goes to CloudWatch
 	SignalStack   string // that waits for the cluster; empty: none
@@ -115,9 +114,9 @@ func CloudFormationOf(r Release) string {
 		ActiveRegions: "${ActiveRegions}", PeerSecurityGroup: "${PeerSecurityGroup}", SourceObject: "${SourceObjectArn}",
 		ReplaceUnhealthyAfter: "${ReplaceUnhealthyAfter}", ArchiveURL: "s3://${ArchiveBucket}/${StackVersion}",
 		AuthorityKey: "${AuthorityKey}", Role: "${Role.Arn}", RoleID: "${Role.RoleId}", Operator: "${OperatorRole}", CertificatePort: "${CertificatePort}",
-		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}", HealthAddress: "${HealthAddress}",
-		LogGroup: "/etcd-appliance/${StackVersion}", SignalStack: "${AWS::StackName}", Login: true, SourceInS3: sourceVariable,
-		StatusAddress: statusForMembers, Settings: "${Access}${Recovery}${MoreSettings}", Join: "${Join}",
+		RestoreFrom: "s3://${RestoreBucket}/${RestoreFolder}",
+		LogGroup:    "/etcd-appliance/${StackVersion}", SignalStack: "${AWS::StackName}", Login: true, SourceInS3: sourceVariable,
+		StatusAddress: statusForMembers, Settings: "${Access}${Ports}${Recovery}${MoreSettings}", Join: "${Join}",
 		groupRegion: "${GroupRegion}",
 	}
 	policies := map[string]string{"Policy": substituted(v.policy(onlyIf)), "Restored": substituted(v.restored())}
@@ -356,7 +355,6 @@ func (v Values) environment() []string {
 		"ETCD_APPLIANCE_JOIN=" + v.Join,
 		"ETCD_APPLIANCE_AUTHORITY_KEY=" + v.AuthorityKey,
 		"ETCD_APPLIANCE_CERTIFICATE_PORT=" + v.CertificatePort,
-		"ETCD_APPLIANCE_HEALTH_ADDRESS=" + v.HealthAddress,
 		"ETCD_APPLIANCE_DNS_TTL=10s",
 		"ETCD_APPLIANCE_ETCD_VERSION=" + v.EtcdVersion,
 		"ETCD_APPLIANCE_ETCD_VERSION_PREV=" + v.EtcdVersionPrev,

@@ -10,7 +10,6 @@ func Terraform() map[string]string {
 		RoleID:      "${aws_iam_role.instance.unique_id}",
 		EtcdVersion: "${var.etcd_version}", Source: "${var.release}", SHA256: "${var.release_sha256}", DataDevice: "/dev/sdf", AuthorityKey: "${local.authority_key}",
 		CertificatePort: `${local.gives_certificates ? "2382" : ""}`,
-		HealthAddress:   `${var.load_balancer ? "0.0.0.0:2383" : ""}`,
 		Operator:        "${coalesce(var.operator_role, aws_iam_role.instance.arn)}", // if it is empty, only the instances
 
 		ReplaceUnhealthyAfter: Off,
@@ -22,7 +21,7 @@ func Terraform() map[string]string {
 	v.ReplaceUnhealthyAfter, v.ArchiveURL = "${var.replace_unhealthy_after}", "${local.archive}"
 	v.RestoreFrom, v.Join = "${var.restore_from}", "${var.join}"
 	v.LogGroup, v.SignalStack, v.SourceInS3 = "${local.log_group}", "${local.signal_stack}", "${local.release_in_s3}"
-	v.StatusAddress, v.Settings = statusForMembers, "${indent(6, local.access)}${indent(6, local.recovery)}${indent(6, local.settings)}"
+	v.StatusAddress, v.Settings = statusForMembers, "${indent(6, local.access)}${indent(6, local.ports)}${indent(6, local.recovery)}${indent(6, local.settings)}"
 	userData := CloudInit(v)
 	v.RestoreFrom = "s3://${local.restore_parts[2]}/${local.restore_parts[3]}"
 	v.ArchiveURL = "s3://${local.archive_bucket}/${var.cluster_name}"

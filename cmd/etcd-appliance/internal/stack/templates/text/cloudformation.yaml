@@ -9,7 +9,7 @@ Metadata:
       - Label: {default: Software and instances}
         Parameters: [Source, SourceSha256, SourceObjectArn, ImageId, Ami, RootDevice, InstanceType, VolumeSize, VolumeIops, VolumeThroughput, KmsKeyArn, ReplaceUnhealthyAfter]
       - Label: {default: Network}
-        Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, ClientSecurityGroup, Tls, Authentication, AuthorityKeyArn, OperatorRole, RoleCertificates, LoadBalancer]
+        Parameters: [VpcId, Subnets, ClientCidr, ClientCidr2, ClientCidr3, ClientSecurityGroup, Tls, Authentication, SeparatePorts, AuthorityKeyArn, OperatorRole, RoleCertificates, LoadBalancer]
       - Label: {default: Archive}
         Parameters: [ArchiveBucket, KeepVolumesDays, RestoreFrom, RestoreFromAccess]
       - Label: {default: Alarms and logs}
@@ -177,6 +177,12 @@ Parameters:
     # Use `off` for a cluster with one application that cannot log in, such as an old Patroni.
     # `update` accepts only the state that the cluster has. To enable authentication later, run
     # `admit --enforce`.
+  SeparatePorts:
+    Type: String
+    Default: auto
+    AllowedValues: [auto, "on", "off"]
+    Description: With Tls, serve only gRPC on port 2379, which is twice as fast. HTTP clients use port 2383. With auto, only a cluster that was first started empty separates them
+    # Port 2383 is open with every value, so move the HTTP clients there before you set `on`.
   AuthorityKeyArn:
     Type: String
     Default: ""
@@ -383,6 +389,16 @@ Conditions:
   GiveThirdCidr: !And [{Condition: GiveCertificates}, {Condition: ThirdCidr}]
   GiveGroup: !And [{Condition: GiveCertificates}, {Condition: ByGroup}]
   Balance: !Equals [!Ref LoadBalancer, "on"]
+  ChoosesPorts: !Not [!Equals [!Ref SeparatePorts, auto]]
+  HttpFirstCidr: !And [{Condition: UseTls}, {Condition: FirstCidr}]
+  HttpSecondCidr: !And [{Condition: UseTls}, {Condition: SecondCidr}]
+  HttpThirdCidr: !And [{Condition: UseTls}, {Condition: ThirdCidr}]
+  HttpGroup: !And [{Condition: UseTls}, {Condition: ByGroup}]
+  BalanceHttp: !And [{Condition: Balance}, {Condition: UseTls}]
+  BalanceHttpFirst: !And [{Condition: BalanceHttp}, {Condition: FirstCidr}]
+  BalanceHttpSecond: !And [{Condition: BalanceHttp}, {Condition: SecondCidr}]
+  BalanceHttpThird: !And [{Condition: BalanceHttp}, {Condition: ThirdCidr}]
+  BalanceHttpGroup: !And [{Condition: BalanceHttp}, {Condition: ByGroup}]
   BalanceSecond: !And [{Condition: Balance}, {Condition: SecondCidr}]
   BalanceThird: !And [{Condition: Balance}, {Condition: ThirdCidr}]
   BalanceGroup: !And [{Condition: Balance}, {Condition: ByGroup}]
@@ -494,6 +510,22 @@ Resources:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: ByGroup
     Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, SourceSecurityGroupId: !Ref ClientSecurityGroup, Description: clients}
+  FirstHttpClients:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HttpFirstCidr
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, CidrIp: !Ref ClientCidr, Description: HTTP clients}
+  SecondHttpClients:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HttpSecondCidr
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, CidrIp: !Ref ClientCidr2, Description: HTTP clients}
+  ThirdHttpClients:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HttpThirdCidr
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, CidrIp: !Ref ClientCidr3, Description: HTTP clients}
+  GroupHttpClients:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HttpGroup
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, SourceSecurityGroupId: !Ref ClientSecurityGroup, Description: HTTP clients}
   Applications:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: GiveFirstCidr
@@ -523,6 +555,9 @@ Resources:
       FromPort: 2379
       ToPort: 2381
       Description: members
+  HttpAmongMembers:
+    Type: AWS::EC2::SecurityGroupIngress
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, SourceSecurityGroupId: !Ref SecurityGroup, Description: members}
 
   BalancerSecurityGroup:
     Type: AWS::EC2::SecurityGroup
@@ -544,14 +579,35 @@ Resources:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: BalanceGroup
     Properties: {GroupId: !Ref BalancerSecurityGroup, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, SourceSecurityGroupId: !Ref ClientSecurityGroup}
+  FirstHttpBalanced:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: BalanceHttpFirst
+    Properties: {GroupId: !Ref BalancerSecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, CidrIp: !Ref ClientCidr}
+  SecondHttpBalanced:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: BalanceHttpSecond
+    Properties: {GroupId: !Ref BalancerSecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, CidrIp: !Ref ClientCidr2}
+  ThirdHttpBalanced:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: BalanceHttpThird
+    Properties: {GroupId: !Ref BalancerSecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, CidrIp: !Ref ClientCidr3}
+  GroupHttpBalanced:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: BalanceHttpGroup
+    Properties: {GroupId: !Ref BalancerSecurityGroup, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, SourceSecurityGroupId: !Ref ClientSecurityGroup}
   BalancedClients:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: Balance
     Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2379, ToPort: 2379, SourceSecurityGroupId: !GetAtt BalancerSecurityGroup.GroupId}
+  # Its name is from when this port served the health check. Another one would add the same rule twice.
   HealthChecks:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: Balance
     Properties: {GroupId: !GetAtt SecurityGroup.GroupId, IpProtocol: tcp, FromPort: 2383, ToPort: 2383, SourceSecurityGroupId: !GetAtt BalancerSecurityGroup.GroupId}
+  StatusChecks:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: Balance
+    Properties: {GroupId: !Ref SecurityGroup, IpProtocol: tcp, FromPort: 2381, ToPort: 2381, SourceSecurityGroupId: !Ref BalancerSecurityGroup}
   Balancer:
     Type: AWS::ElasticLoadBalancingV2::LoadBalancer
     Condition: Balance
@@ -565,12 +621,17 @@ Resources:
   Targets:
     Type: AWS::ElasticLoadBalancingV2::TargetGroup
     Condition: Balance
+    # The rule must precede the checks. DependsOn cannot name a resource whose condition is false.
+    Metadata: {Rule: !Ref StatusChecks}
     Properties:
       VpcId: !Ref VpcId
       Protocol: TCP
       Port: 2379
       HealthCheckProtocol: HTTP
-      HealthCheckPort: "2383"
+      HealthCheckPort: "2381"
+      HealthCheckPath: /takes-clients
+      # A daemon that lacks the path keeps its clients until an update has replaced it.
+      Matcher: {HttpCode: "200,404"}
       HealthCheckIntervalSeconds: 5
       HealthCheckTimeoutSeconds: 3
       HealthyThresholdCount: 2
@@ -588,6 +649,34 @@ Resources:
       Protocol: TCP
       Port: 2379
       DefaultActions: [{Type: forward, TargetGroupArn: !Ref Targets}]
+  TargetsHttp:
+    Type: AWS::ElasticLoadBalancingV2::TargetGroup
+    Condition: BalanceHttp
+    Metadata: {Rule: !Ref StatusChecks}
+    Properties:
+      VpcId: !Ref VpcId
+      Protocol: TCP
+      Port: 2383
+      HealthCheckProtocol: HTTP
+      HealthCheckPort: "2381"
+      HealthCheckPath: /takes-clients
+      Matcher: {HttpCode: "200,404"}
+      HealthCheckIntervalSeconds: 5
+      HealthCheckTimeoutSeconds: 3
+      HealthyThresholdCount: 2
+      UnhealthyThresholdCount: 2
+      TargetGroupAttributes:
+        - {Key: deregistration_delay.timeout_seconds, Value: "30"}
+        - {Key: deregistration_delay.connection_termination.enabled, Value: "true"}
+        - {Key: preserve_client_ip.enabled, Value: "false"}
+  HttpListener:
+    Type: AWS::ElasticLoadBalancingV2::Listener
+    Condition: BalanceHttp
+    Properties:
+      LoadBalancerArn: !Ref Balancer
+      Protocol: TCP
+      Port: 2383
+      DefaultActions: [{Type: forward, TargetGroupArn: !Ref TargetsHttp}]
   # The certificates of the members cover this name.
   BalancerName:
     Type: AWS::Route53::RecordSet
@@ -700,11 +789,11 @@ Resources:
           - Zone: !If [MakeZone, !Ref Zone, !Ref HostedZoneId]
             AuthorityKey: !If [UseTls, !Ref AuthorityAlias, ""]
             CertificatePort: !If [GiveCertificates, "2382", ""]
-            HealthAddress: !If [Balance, "0.0.0.0:2383", ""]
             LogGroup: !If [Monitor, !Sub "/etcd-appliance/${StackVersion}", ""]
             SignalStack: !If [Wait, !Ref "AWS::StackName", ""]
             # The defaults add no line, because other user data replaces every instance.
             Access: !If [Open, "ETCD_APPLIANCE_AUTHENTICATION=false\n      ", ""]
+            Ports: !If [ChoosesPorts, !Sub "ETCD_APPLIANCE_SEPARATE_PORTS=${SeparatePorts}\n      ", ""]
             # The wait follows a proof that is final, so it only has to outlast stale facts.
             Recovery: !If [Recover, "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\n      ETCD_APPLIANCE_RECOVER_AFTER=15s\n      ", ""]
             MoreSettings: !Join ["\n      ", !Split [";", !Ref Settings]]
@@ -713,8 +802,8 @@ Resources:
 
   Group:
     Type: AWS::AutoScaling::AutoScalingGroup
-    # The rule must stay until the last instance has left.
-    DependsOn: [AmongMembers]
+    # The rules must stay until the last instance has left.
+    DependsOn: [AmongMembers, HttpAmongMembers]
     # A restore can take hours, and 12 is the maximum.
     CreationPolicy:
       ResourceSignal: {Count: !If [Wait, 1, 0], Timeout: !If [StartsEmpty, PT30M, PT12H]}
@@ -745,7 +834,7 @@ Resources:
       MinSize: !Ref InstanceCount
       MaxSize: !FindInMap [OneMore, !Ref InstanceCount, Instances]
       DesiredCapacity: !Ref InstanceCount
-      TargetGroupARNs: !If [Balance, [!Ref Targets], !Ref "AWS::NoValue"]
+      TargetGroupARNs: !If [BalanceHttp, [!Ref Targets, !Ref TargetsHttp], !If [Balance, [!Ref Targets], !Ref "AWS::NoValue"]]
       # Never ELB: without a quorum, the group would terminate every member.
       HealthCheckType: EC2
       HealthCheckGracePeriod: 0
@@ -794,6 +883,9 @@ Outputs:
   Endpoint:
     Description: Client URL, which resolves to all members
     Value: !If [UseTls, !Sub "https://${StackVersion}.${HostedZone}:2379", !Sub "http://${StackVersion}.${HostedZone}:2379"]
+  HttpEndpoint:
+    Description: URL for clients that use HTTP and not gRPC
+    Value: !If [UseTls, !Sub "https://${StackVersion}.${HostedZone}:2383", !Sub "http://${StackVersion}.${HostedZone}:2379"]
   LoadBalancerEndpoint:
     Description: Client URL of the load balancer, or none
     Value: !If [Balance, !If [UseTls, !Sub "https://lb.${StackVersion}.${HostedZone}:2379", !Sub "http://lb.${StackVersion}.${HostedZone}:2379"], none]

@@ -7,7 +7,7 @@ SenzaInfo:
     - DockerImage:
         Description: Docker image of etcd-appliance
     - ClientCidr:
-        Description: Source range allowed to reach port 2379
+        Description: Source range allowed to reach the client ports
         Default: 10.0.0.0/8
     - InstanceType:
         Description: Instance type
@@ -86,6 +86,25 @@ Resources:
       ToPort: 2382
       CidrIp: "{{Arguments.ClientCidr}}"
       Description: certificates
+  HttpClients:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: UseTls
+    Properties:
+      GroupId: {"Fn::GetAtt": [SecurityGroup, GroupId]}
+      IpProtocol: tcp
+      FromPort: 2383
+      ToPort: 2383
+      CidrIp: "{{Arguments.ClientCidr}}"
+      Description: HTTP clients
+  HttpAmongMembers:
+    Type: AWS::EC2::SecurityGroupIngress
+    Properties:
+      GroupId: {"Fn::GetAtt": [SecurityGroup, GroupId]}
+      SourceSecurityGroupId: {"Fn::GetAtt": [SecurityGroup, GroupId]}
+      IpProtocol: tcp
+      FromPort: 2383
+      ToPort: 2383
+      Description: members
   AmongMembers:
     Type: AWS::EC2::SecurityGroupIngress
     Properties:
@@ -205,7 +224,7 @@ Resources:
 
   AppServer:
     Type: AWS::AutoScaling::AutoScalingGroup
-    DependsOn: [AmongMembers] # until the last instance has left
+    DependsOn: [AmongMembers, HttpAmongMembers] # until the last instance has left
     Metadata:
       # CloudFormation supports AutoScalingInstanceRefresh since July 2026, but
       # cfn-lint 1.51 does not.

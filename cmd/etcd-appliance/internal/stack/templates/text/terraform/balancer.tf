@@ -1,3 +1,7 @@
+locals {
+  balanced_ports = slice([2379, 2383], 0, !var.load_balancer ? 0 : var.tls ? 2 : 1)
+}
+
 resource "aws_security_group" "balancer" {
   count       = var.load_balancer ? 1 : 0
   tags        = var.tags
@@ -5,12 +9,15 @@ resource "aws_security_group" "balancer" {
   description = "load balancer of the etcd cluster ${var.cluster_name}"
   vpc_id      = var.vpc_id
 
-  ingress {
-    protocol        = "tcp"
-    from_port       = 2379
-    to_port         = 2379
-    cidr_blocks     = var.client_cidrs
-    security_groups = values(var.client_security_groups)
+  dynamic "ingress" {
+    for_each = local.balanced_ports
+    content {
+      protocol        = "tcp"
+      from_port       = ingress.value
+      to_port         = ingress.value
+      cidr_blocks     = var.client_cidrs
+      security_groups = values(var.client_security_groups)
+    }
   }
 
   egress {
@@ -22,7 +29,7 @@ resource "aws_security_group" "balancer" {
 }
 
 resource "aws_vpc_security_group_ingress_rule" "balancer" {
-  for_each                     = toset(var.load_balancer ? ["2379", "2383"] : [])
+  for_each                     = toset(var.load_balancer ? ["2379", "2381", "2383"] : [])
   security_group_id            = aws_security_group.cluster.id
   ip_protocol                  = "tcp"
   from_port                    = each.value
@@ -49,43 +56,47 @@ resource "aws_lb" "clients" {
 }
 
 resource "aws_lb_target_group" "members" {
-  count                  = var.load_balancer ? 1 : 0
+  count                  = length(local.balanced_ports)
   tags                   = var.tags
   name_prefix            = "etcd-"
   vpc_id                 = var.vpc_id
   protocol               = "TCP"
-  port                   = 2379
+  port                   = local.balanced_ports[count.index]
   deregistration_delay   = 30
   connection_termination = true
   preserve_client_ip     = false # otherwise an instance cannot reach itself through the load balancer
 
   health_check {
     protocol            = "HTTP"
-    port                = 2383
+    port                = 2381
+    path                = "/takes-clients"
+    matcher             = "200,404" # a daemon that lacks the path keeps its clients until it is replaced
     interval            = 5
     timeout             = 3
     healthy_threshold   = 2
     unhealthy_threshold = 2
   }
+
+  depends_on = [aws_vpc_security_group_ingress_rule.balancer]
 }
 
 # A separate resource leaves other target groups of the group attached.
 resource "aws_autoscaling_attachment" "members" {
-  count                  = var.load_balancer ? 1 : 0
+  count                  = length(local.balanced_ports)
   autoscaling_group_name = aws_autoscaling_group.cluster.name
-  lb_target_group_arn    = aws_lb_target_group.members[0].arn
+  lb_target_group_arn    = aws_lb_target_group.members[count.index].arn
 }
 
 resource "aws_lb_listener" "clients" {
-  count             = var.load_balancer ? 1 : 0
+  count             = length(local.balanced_ports)
   tags              = var.tags
   load_balancer_arn = aws_lb.clients[0].arn
   protocol          = "TCP"
-  port              = 2379
+  port              = local.balanced_ports[count.index]
 
   default_action {
     type             = "forward"
-    target_group_arn = aws_lb_target_group.members[0].arn
+    target_group_arn = aws_lb_target_group.members[count.index].arn
   }
 }
 

@@ -73,6 +73,7 @@ locals {
 
   # The defaults add no line, because other user data replaces every instance.
   access   = var.authentication ? "" : "ETCD_APPLIANCE_AUTHENTICATION=false\n"
+  ports    = var.separate_ports == "auto" ? "" : "ETCD_APPLIANCE_SEPARATE_PORTS=${var.separate_ports}\n"
   recovery = var.on_quorum_loss == "recover" ? "ETCD_APPLIANCE_ON_QUORUM_LOSS=recover\nETCD_APPLIANCE_RECOVER_AFTER=15s\n" : ""
 }
 
@@ -222,6 +223,16 @@ resource "aws_vpc_security_group_ingress_rule" "clients" {
   cidr_ipv4         = each.value
 }
 
+resource "aws_vpc_security_group_ingress_rule" "http_clients" {
+  for_each          = toset(var.tls ? var.client_cidrs : [])
+  security_group_id = aws_security_group.cluster.id
+  description       = "HTTP clients"
+  ip_protocol       = "tcp"
+  from_port         = 2383
+  to_port           = 2383
+  cidr_ipv4         = each.value
+}
+
 resource "aws_vpc_security_group_ingress_rule" "external" {
   count             = var.join == "" ? 0 : 1
   security_group_id = aws_security_group.cluster.id
@@ -261,6 +272,16 @@ resource "aws_vpc_security_group_ingress_rule" "client_groups" {
   referenced_security_group_id = each.value
 }
 
+resource "aws_vpc_security_group_ingress_rule" "http_client_groups" {
+  for_each                     = var.tls ? var.client_security_groups : {}
+  security_group_id            = aws_security_group.cluster.id
+  description                  = "HTTP clients"
+  ip_protocol                  = "tcp"
+  from_port                    = 2383
+  to_port                      = 2383
+  referenced_security_group_id = each.value
+}
+
 resource "aws_vpc_security_group_ingress_rule" "certificate_groups" {
   for_each                     = local.gives_certificates ? var.client_security_groups : {}
   security_group_id            = aws_security_group.cluster.id
@@ -269,6 +290,15 @@ resource "aws_vpc_security_group_ingress_rule" "certificate_groups" {
   from_port                    = 2382
   to_port                      = 2382
   referenced_security_group_id = each.value
+}
+
+resource "aws_vpc_security_group_ingress_rule" "http_members" {
+  security_group_id            = aws_security_group.cluster.id
+  description                  = "members"
+  ip_protocol                  = "tcp"
+  from_port                    = 2383
+  to_port                      = 2383
+  referenced_security_group_id = aws_security_group.cluster.id
 }
 
 resource "aws_vpc_security_group_ingress_rule" "members" {
@@ -603,6 +633,7 @@ resource "aws_autoscaling_group" "cluster" {
     aws_iam_role_policy.instance,
     aws_iam_role_policy_attachment.more,
     aws_vpc_security_group_ingress_rule.members,
+    aws_vpc_security_group_ingress_rule.http_members,
     aws_vpc_security_group_ingress_rule.external,
     aws_vpc_security_group_egress_rule.all,
   ]

@@ -3,6 +3,11 @@ output "endpoint" {
   value       = "${var.tls ? "https" : "http"}://${var.cluster_name}.${var.hosted_zone}:2379"
 }
 
+output "http_endpoint" {
+  description = "URL for clients that use HTTP and not gRPC"
+  value       = var.tls ? "https://${var.cluster_name}.${var.hosted_zone}:2383" : "http://${var.cluster_name}.${var.hosted_zone}:2379"
+}
+
 output "load_balancer_endpoint" {
   description = "Client URL of the load balancer, or none"
   value       = var.load_balancer ? "${var.tls ? "https" : "http"}://lb.${var.cluster_name}.${var.hosted_zone}:2379" : "none"

@@ -192,6 +192,18 @@ variable "authentication" {
   description = "Start a new, empty cluster with etcd's authentication, which keeps each application to its keys. It needs tls. A running, restored or migrated cluster keeps its state"
 }
 
+variable "separate_ports" {
+  type        = string
+  default     = "auto"
+  nullable    = false
+  description = "With tls, serve only gRPC on port 2379, which is twice as fast: auto, on or off. HTTP clients use port 2383. With auto, only a cluster that was first started empty separates them"
+
+  validation {
+    condition     = contains(["auto", "on", "off"], var.separate_ports)
+    error_message = "Use auto, on or off."
+  }
+}
+
 variable "load_balancer" {
   type        = bool
   default     = false
