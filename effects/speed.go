@@ -26,23 +26,24 @@ func (t Timing) mean(least float64) time.Duration {
 
 // EtcdMetrics is what a server has counted since its start.
 type EtcdMetrics struct {
-	Compacted    time.Time         // when it last compacted its database; zero: not since its start, or it is older than 3.5
-	Quota        int64             // of its database, in bytes
-	AuthRevision uint64            // it grows with each change of a user or a role
-	Writes       Timing            // of its log to the disk: every change waits for one
-	Commits      Timing            // of its database to the disk
-	RoundTrips   map[uint64]Timing // to the other members, by ID: one every 30 s
-	Applied      float64           // changes
-	Slow         float64           // those of them that took more than 0.1 s
-	Reads        float64           // requests for keys
-	DeniedReads  float64           // the reads that lacked a permission
-	PutBytes     float64           // keys and values that were written
-	ClientReads  float64           // the same, less those of the daemons
-	Requests     float64           // all others for keys and leases
-	Streams      float64           // open now, of watches and lease renewals
-	Sent         float64           // bytes, to clients
-	Defragmented float64           // more than before: it does, or has done so
-	Snapshots    float64           // more than before: it sends one, or has done so
+	Compacted     time.Time         // when it last compacted its database; zero: not since its start, or it is older than 3.5
+	Quota         int64             // of its database, in bytes
+	AuthRevision  uint64            // it grows with each change of a user or a role
+	Writes        Timing            // of its log to the disk: every change waits for one
+	Commits       Timing            // of its database to the disk
+	RoundTrips    map[uint64]Timing // to the other members, by ID: one every 30 s
+	Applied       float64           // changes
+	Slow          float64           // those of them that took more than 0.1 s
+	Reads         float64           // requests for keys
+	DeniedReads   float64           // the reads that lacked a permission
+	PutBytes      float64           // keys and values that were written
+	ClientReads   float64           // the same, less those of the daemons
+	Requests      float64           // all others for keys and leases
+	Streams       float64           // open now, of watches and lease renewals
+	Sent          float64           // bytes, to clients
+	LeaderChanges float64
+	Defragmented  float64 // more than before: it does, or has done so
+	Snapshots     float64 // more than before: it sends one, or has done so
 }
 
 // leastWrites is how many writes say how fast a disk is.

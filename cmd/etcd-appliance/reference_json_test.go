@@ -14,6 +14,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/trend"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/reference"
@@ -51,6 +52,7 @@ var jsonOutputs = []struct {
 	{"archive verify --json", "One object.", []any{verified{}}},
 	{"snapshot save --json", "One object, also from `restore --out`.", []any{snapshot.Saved{}}},
 	{"slow --json", "One object.", []any{slow.Report{}}},
+	{"slow --since --json", "An array with one object for each minute that has a sample, the oldest first.", []any{trend.Minute{}}},
 	{"cert --json", "One object.", []any{access.Written{}}},
 	{"ca --json", "One object.", []any{caCertificate{}}},
 	{"version --json", "One object.", []any{build{}}},

@@ -24,6 +24,7 @@ import (
 // newSlowCommand says why a cluster is slow.
 func newSlowCommand() *cobra.Command {
 	measure := 10 * time.Second
+	var since ui.PastTime
 	cmd := builder.New(&cobra.Command{
 		Use:   "slow",
 		Short: "diagnose high latency",
@@ -34,10 +35,23 @@ network, large requests, defragmentation and, on an instance, CPU and memory.
 On an instance, it also names the busiest clients of that member. To choose the
 instance, use --instance.
 
-Run it while the cluster is slow. It changes nothing.`,
+Run it while the cluster is slow. To see since when that is so, add --since. The
+command then measures nothing, and plots the database's size, the requests, the
+disks' latency, the memory and the changes of the leader, from CloudWatch.`,
 		Example: `  etcd-appliance slow prod
-  etcd-appliance slow prod --for 1m`,
-	}, command.Spec{Needs: command.Members, Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {
+  etcd-appliance slow prod --for 1m
+  etcd-appliance slow prod --since 24h`,
+	}, command.Spec{
+		Needs: command.Members, Credentials: command.Instance, Lists: true,
+		When: func(_ *command.Call, spec *command.Spec) {
+			if !since.IsZero() {
+				spec.Needs = command.LogGroup
+			}
+		},
+	}, func(ctx context.Context, c *command.Call) error {
+		if !since.IsZero() {
+			return plotSince(ctx, c, since.Time)
+		}
 		if measure < time.Second {
 			return cli.UsageError(cli.WithHint(fmt.Errorf("--for %s is too short", measure), "measure for at least 1s"))
 		}
@@ -81,8 +95,11 @@ Run it while the cluster is slow. It changes nothing.`,
 		_, err = fmt.Fprint(c.Out, slow.Text(members, host))
 		return err
 	})
-	cluster.AddMembers(cmd.Flags())
+	cluster.AddMembers(cmd.Flags(), config.Usage{"log-group", "with --since: the cluster's log group"})
 	config.DurationVar(cmd.Flags(), &measure, "for", measure, "how long to measure")
+	since.Add(cmd.Flags(), "since", "")
+	cmd.Flags().Lookup("since").Usage = "plot the cluster from this time in UTC on, or for the last 24h or so; at most 14 days"
+	cmd.MarkFlagsMutuallyExclusive("for", "since")
 	return cmd
 }
 

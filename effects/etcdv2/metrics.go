@@ -19,7 +19,24 @@ const maxMetrics = 16 << 20
 
 // Metrics reads the metrics of a server of any version. Older servers have fewer.
 func (e *Etcd) Metrics(ctx context.Context, endpoint string) (m effects.EtcdMetrics, err error) {
-	err = e.attempt(ctx, endpoint, func(ctx context.Context, endpoint string) error {
+	err = e.readMetrics(ctx, endpoint, func(text io.Reader) (err error) {
+		m, err = parseMetrics(text)
+		return err
+	})
+	return m, err
+}
+
+// MetricsText returns the metrics of a server in the text format of Prometheus.
+func (e *Etcd) MetricsText(ctx context.Context, endpoint string) (all []byte, err error) {
+	err = e.readMetrics(ctx, endpoint, func(text io.Reader) (err error) {
+		all, err = effects.ReadAtMost(text, maxMetrics)
+		return err
+	})
+	return all, err
+}
+
+func (e *Etcd) readMetrics(ctx context.Context, endpoint string, read func(io.Reader) error) error {
+	return e.attempt(ctx, endpoint, func(ctx context.Context, endpoint string) error {
 		resp, err := e.open(ctx, http.MethodGet, endpoint, "/metrics", "", "")
 		if err != nil {
 			return err
@@ -28,12 +45,11 @@ func (e *Etcd) Metrics(ctx context.Context, endpoint string) (m effects.EtcdMetr
 		if resp.StatusCode != http.StatusOK {
 			return fmt.Errorf("query %s: /metrics: HTTP status %d", endpoint, resp.StatusCode)
 		}
-		if m, err = parseMetrics(resp.Body); err != nil {
+		if err := read(resp.Body); err != nil {
 			return fmt.Errorf("query %s: /metrics: %w", endpoint, err)
 		}
 		return nil
 	})
-	return m, err
 }
 
 // parseMetrics reads what this daemon needs of a text of 2,000 lines and 200 KB, most of which are zero or parts of a histogram.
@@ -91,6 +107,8 @@ func add(m *effects.EtcdMetrics, name, labels string, value float64) {
 			t.Count = value
 		}
 		m.RoundTrips[id] = t
+	case "etcd_server_leader_changes_seen_total":
+		m.LeaderChanges = value
 	case "etcd_server_proposals_applied_total":
 		m.Applied = value
 	case "etcd_server_slow_apply_total":

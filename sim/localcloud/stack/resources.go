@@ -38,6 +38,7 @@ func init() { // not in the declaration, because the functions refer to the tabl
 	kinds = map[string]kind{
 		groupType:                        {createGroup, updateGroup},
 		"AWS::CloudWatch::Alarm":         {createAlarm, nil},
+		"AWS::CloudWatch::Dashboard":     {accept, nil},
 		"AWS::EC2::Instance":             {createInstance, nil},
 		"AWS::EC2::LaunchTemplate":       {createLaunchTemplate, updateLaunchTemplate},
 		"AWS::EC2::SecurityGroup":        {createSecurityGroup, updateSecurityGroup},

@@ -118,7 +118,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 		board.Issued(world.Certificates())
 		server.Turned(facts, d)
 	}
-	board.Busy, server.Copies = world.Busy, copiesIn(dir)
+	board.Busy, server.Copies, server.EtcdMetrics = world.Busy, copiesIn(dir), client.Web.MetricsText
 	_, board.Port, _ = net.SplitHostPort(c.StatusAddress)
 	board.Others = &status.Surveyor{Client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, Etcd: etcd, Limit: time.Second, Sent: board.StoredStatuses}
 	r := &reloader{load: load, world: world, log: log, dir: c.EtcdDir}
@@ -129,7 +129,7 @@ func Run(ctx context.Context, c config.Config, load func() (config.Config, error
 	}
 	if !c.DryRun { // the addresses and the alarms belong to the daemon that runs next to a dry run
 		noteIssued := func(certificate issued.Certificate) { post(watching, inbox, func() { world.NoteIssued(certificate) }) }
-		startServices(watching, servicesOf(&c, server, renewal, noteIssued), log)
+		startServices(watching, servicesOf(&c, server, renewal, &sampler{board, client.Web.Metrics}, noteIssued), log)
 		go listen(watching, asked, signals, inbox, world, r.read)
 	}
 	if err := decide(ctx, c.DryRun, whole.Agent, inbox); err != nil {

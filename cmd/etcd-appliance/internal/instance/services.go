@@ -19,13 +19,14 @@ type service struct {
 	run       func(context.Context, zerolog.Logger)
 }
 
-func servicesOf(c *config.Config, server *web.Server, own *renewal, noteIssued func(issued.Certificate)) []service {
+func servicesOf(c *config.Config, server *web.Server, own *renewal, samples *sampler, noteIssued func(issued.Certificate)) []service {
 	board := server.Board
 	return []service{
 		{"status", c.StatusAddress != "", func(ctx context.Context, log zerolog.Logger) { server.Serve(ctx, c.StatusAddress, log) }},
 		{"status", c.HealthAddress != "", func(ctx context.Context, log zerolog.Logger) { server.ServeHealth(ctx, c.HealthAddress, log) }},
 		{"certificates", c.HasAuthority(), func(ctx context.Context, log zerolog.Logger) { explainAlarm(ctx, c, board, log) }},
 		{"cloudwatch", c.LogGroup != "", func(ctx context.Context, log zerolog.Logger) { announceProblems(ctx, board, log) }},
+		{"cloudwatch", c.LogGroup != "", func(ctx context.Context, _ zerolog.Logger) { samples.run(ctx) }},
 		{"stack", c.SignalStack != "", func(ctx context.Context, log zerolog.Logger) {
 			signalStack(ctx, c.SignalStack, c.LogGroup != "", board, log)
 		}},

@@ -21,7 +21,7 @@ func openLog(c *config.Config, board *status.Board, out io.Writer) (log zerolog.
 	}
 	shipper := cloudwatch.NewShipper(c.LogGroup)
 	board.Recorder.Emit, board.StoredEvents = shipper.Emit, shipper.Recent
-	board.StoredStatuses = shipper.Statuses
+	board.StoredStatuses, board.StoredMinutes, board.RecordSample = shipper.Statuses, shipper.LastDay, shipper.Record
 	log = cli.NewLogger(c.LogFormat, c.LogLevel, out, shipper)
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/trend"
 	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -78,6 +79,9 @@ type Board struct {
 	StoredEvents func() []events.Event
 	// StoredStatuses is for [Surveyor.Sent], and can be nil.
 	StoredStatuses func(context.Context) []Status
+	// RecordSample stores the data of the plots, and StoredMinutes returns it. Both are nil without CloudWatch.
+	RecordSample  func(cluster string, s trend.Sample)
+	StoredMinutes func() []trend.Minute
 
 	latest       atomic.Pointer[Snapshot]
 	certificates atomic.Pointer[[]Certificate]

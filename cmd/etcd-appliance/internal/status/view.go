@@ -24,6 +24,7 @@ type PageText struct {
 	Members   []row          `json:"members"`
 	Hidden    string         `json:"hidden"` // a command that makes the page of another instance reachable; empty if all are
 	Sections  []viewSection  `json:"sections"`
+	Trend     viewTrend      `json:"trend"`
 	Events    []viewEvent    `json:"events"`
 	Decisions []viewDecision `json:"decisions"`
 	State     states.State   `json:"state"`
@@ -50,7 +51,10 @@ func (b *Board) View(ctx context.Context, s *Snapshot, host string) PageText {
 		Cluster: here.Cluster, Instance: here.Instance, Verdict: seen.Verdict, Advice: seen.advice(), Problems: seen.others(), Docs: docs.Pages + "reports.md",
 		Members: seen.rows(now), Sections: seen.sections(now), State: here.State, Edges: []string{}, Decisions: []viewDecision{},
 	}
-	v.Events = b.events(seen, now)
+	v.Events, v.Trend = b.events(seen, now), b.trend(now)
+	if apps := b.applicationFacts(s, now); len(apps) > 0 {
+		v.Sections = slices.Insert(v.Sections, 1, viewSection{"Applications", apps})
+	}
 	v.link(seen, host, b.Port)
 	_, v.Stalled = s.Alive(now)
 	for _, d := range here.Decisions {

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"errors"
+	"net/http"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -73,4 +75,22 @@ func (b *Server) Registry() *prometheus.Registry {
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	return r
+}
+
+// serveEtcdMetrics passes on the metrics of the local server, which serves them only to a client with
+// a certificate. It sends one request at a time, because anyone who reaches the port can ask.
+func (b *Server) serveEtcdMetrics(w http.ResponseWriter, r *http.Request) {
+	b.scraping.Lock()
+	text, err := []byte(nil), errors.New("etcd is not running")
+	if endpoint := b.OwnURL(b.Latest()); endpoint != "" {
+		text, err = b.EtcdMetrics(r.Context(), endpoint)
+	}
+	b.scraping.Unlock()
+	if err != nil {
+		answer(w)(false, err.Error())
+		return
+	}
+	plain(w)
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	_, _ = w.Write(text)
 }

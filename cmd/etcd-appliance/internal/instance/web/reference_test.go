@@ -12,12 +12,13 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/trend"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/reference"
 )
 
 func TestGoldenMetricsReference(t *testing.T) {
-	p := reference.New(t, "metrics.md", "Metrics", "instance/web/gauges.go, instance/web/metrics.go, status/vitals.go and status/monitoring/alarms.go in cmd/etcd-appliance/internal",
+	p := reference.New(t, "metrics.md", "Metrics", "instance/web/gauges.go, instance/web/metrics.go, status/vitals.go, status/trend/sample.go and status/monitoring/alarms.go in cmd/etcd-appliance/internal",
 		"Each daemon serves Prometheus metrics at `/metrics`, on port 2381 by default. If it has a log group, as it does\n"+
 			"in a stack by default, it also sends a few metrics to CloudWatch, where they drive the alarms.")
 
@@ -29,6 +30,12 @@ func TestGoldenMetricsReference(t *testing.T) {
 	p.Add("These have the namespace `EtcdAppliance` and the dimension `Cluster`.")
 	var rows [][]string
 	for _, f := range reference.Fields(t, reflect.TypeFor[status.Vitals]()) {
+		rows = append(rows, []string{reference.Code(f.Name), reference.Sentence(f.Meaning)})
+	}
+	p.Table([]string{"Metric", "Meaning"}, rows)
+	p.Add("Each instance sends these once a minute, for the plots:")
+	rows = nil
+	for _, f := range reference.Fields(t, reflect.TypeFor[trend.Values]()) {
 		rows = append(rows, []string{reference.Code(f.Name), reference.Sentence(f.Meaning)})
 	}
 	p.Table([]string{"Metric", "Meaning"}, rows)

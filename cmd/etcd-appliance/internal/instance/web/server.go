@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -23,7 +24,10 @@ type Server struct {
 	*status.Board
 	// Copies reads the data directories of this instance. It can be nil.
 	Copies func() []states.DataCopy
+	// EtcdMetrics reads the metrics of a server. It can be nil.
+	EtcdMetrics func(ctx context.Context, endpoint string) ([]byte, error)
 
+	scraping sync.Mutex
 	counters *counters
 	copies   copiesCache
 }
@@ -55,6 +59,9 @@ func (b *Server) Handler() http.Handler {
 		}))
 	}
 	mux.Handle("GET /metrics", promhttp.HandlerFor(b.Registry(), promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+	if b.EtcdMetrics != nil {
+		mux.HandleFunc("GET /metrics/etcd", b.serveEtcdMetrics)
+	}
 	return mux
 }
 

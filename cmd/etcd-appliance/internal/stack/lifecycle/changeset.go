@@ -145,6 +145,7 @@ var resourceKinds = map[string]struct {
 	"AWS::IAM::Role":                            {"instance role", false},
 	"AWS::IAM::RolePolicy":                      {"policy of the instance role", false},
 	"AWS::CloudWatch::Alarm":                    {"alarm", false},
+	"AWS::CloudWatch::Dashboard":                {"dashboard", false},
 	"AWS::S3::BucketPolicy":                     {"bucket policy", false},
 	"AWS::IAM::InstanceProfile":                 {"instance profile", false},
 	"AWS::Route53::RecordSet":                   {"DNS record", false},

@@ -112,7 +112,7 @@ func (p parameters) recovery() string {
 // m6i.large, 0.096 an hour, by vCPUs and memory. It assumes that each instance is replaced once a
 // month, and so leaves its volumes in the Recycle Bin.
 func monthlyCost(p parameters, t *instanceType, hasPublicAddress bool) float64 {
-	const hours, rootVolume, services = 730, 8, 8.4
+	const hours, rootVolume, services = 730, 8, 13.2
 	volumes := 0.08*rootVolume + p.volumeCost()
 	binned := volumes * p.keepsVolumes().Hours() / hours
 	instance := hours*(0.034*t.cpus+0.0035*t.gib) + volumes + binned

@@ -17,7 +17,7 @@ import (
 func TestCreate_ChangesNothingBeforeConfirmation(t *testing.T) {
 	d := newDesk(t)
 	d.session.DryRun = true
-	d.expect(d.create(), `123456789012 in eu-central-1.*subnet-c in eu-central-1c.*about 238 USD.*dry run`)
+	d.expect(d.create(), `123456789012 in eu-central-1.*subnet-c in eu-central-1c.*about 243 USD.*dry run`)
 	d.session.DryRun, d.session.Yes, d.session.In = false, false, strings.NewReader("\n")
 	d.expect(d.create(), "!canceled")
 	d.cloud.Do(func(c *awsfake.Cloud) {

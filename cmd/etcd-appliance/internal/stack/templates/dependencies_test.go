@@ -21,7 +21,7 @@ func TestStacks_DeleteWhatInstancesNeedAfterThem(t *testing.T) {
 		needed := neededBy(tt.group, resources)
 		for id, r := range resources {
 			forClients := r.Type == "AWS::EC2::SecurityGroupIngress" && !strings.HasSuffix(id, "AmongMembers") || strings.HasPrefix(r.Condition, "Balance")
-			forPeople := r.Type == "AWS::CloudWatch::Alarm" || strings.HasPrefix(r.Type, "AWS::SNS::")
+			forPeople := strings.HasPrefix(r.Type, "AWS::CloudWatch::") || strings.HasPrefix(r.Type, "AWS::SNS::")
 			if !slices.Contains(needed, id) && !strings.HasPrefix(r.DeletionPolicy, "Retain") && !forClients && !forPeople && id != "Restored" {
 				t.Errorf("%s: %s is deleted while instances are running", name, id)
 			}

@@ -6,7 +6,7 @@ import (
 )
 
 // operatorParts are the statements of the operator's policy. Each part fits into a managed policy,
-// whatever the names in it. The second part is for the Recycle Bin and the volumes. A tag decides
+// whatever the names in it. The second part is for the instances, the Recycle Bin and the volumes. A tag decides
 // which volumes those are, so only their creation may set the tags of other volumes and snapshots.
 var operatorParts = map[string][]string{
 	"":  {"iam-operator.json", "iam-operator-volumes.json"},

@@ -164,7 +164,7 @@ func renderStack(name string, v Values, policies map[string]string) string {
 		architecture, instanceType = "arm64", "m6g.large"
 	}
 	fields := map[string]string{
-		"Alarms": stackAlarms.render(), "Architecture": architecture, "InstanceType": instanceType,
+		"Alarms": stackAlarms.render(), "Dashboard": render("dashboard.json", v.fields()), "Architecture": architecture, "InstanceType": instanceType,
 		"Bucket": substituted(render("bucket.json", v.fields())), "BucketPolicy": substituted(render("bucket-policy.json", v.fields())),
 		"KeyPolicy": substituted(KeyPolicy(v)), "UserData": CloudInit(instance), "StatusAddress": v.StatusAddress,
 		"ReleaseURL": v.Release.URL, "ReleaseSHA256": v.Release.SHA256, "ReleaseObject": v.Release.object(),

@@ -31,7 +31,7 @@ func Terraform() map[string]string {
 		"Restore": hcl(v.restore()), "Restored": hcl(v.restored()), "Balancer": render("terraform/balancer.tf", nil),
 		"Alarm": hcl(render("iam-alarm.json", v.fields())), "Logs": hcl(render("iam-logs.json", v.fields())), "Signal": hcl(render("iam-signal.json", v.fields())),
 		"Login": hcl(render("iam-login.json", nil)), "ReadSource": hcl(render("iam-source.json", v.fields())),
-		"Monitoring": render("terraform/monitoring.tf", map[string]string{"Alarms": moduleAlarms.render()}),
+		"Monitoring": render("terraform/monitoring.tf", map[string]string{"Alarms": moduleAlarms.render(), "Dashboard": render("dashboard.json", v.fields())}),
 	})}
 	for _, name := range []string{"variables.tf", "outputs.tf", "README.md"} {
 		files[name] = render("terraform/"+name, nil)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/trend"
 	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 )
 
@@ -24,6 +25,7 @@ import (
 const (
 	eventStream  = "events"
 	statusStream = "status"
+	sampleStream = "samples"
 )
 
 // retentionDays applies to a log group that a daemon creates.
@@ -150,6 +152,15 @@ func (g *Group) Statuses(ctx context.Context) (list []status.Status, err error) 
 		err = g.failed(ErrNothing)
 	}
 	return list, err
+}
+
+// mostSamples are those of two weeks, with room for clusters in several regions.
+const mostSamples = 300_000
+
+// Minutes returns what the daemons have measured since a time.
+func (g *Group) Minutes(ctx context.Context, since time.Time) ([]trend.Minute, error) {
+	samples, err := newest(ctx, g, sampleStream, since, mostSamples, fromJSON[trend.Sample])
+	return trend.Minutes(samples), err
 }
 
 // Line is a line of an instance's log.

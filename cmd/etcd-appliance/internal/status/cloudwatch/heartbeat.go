@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/trend"
 )
 
 // heartbeat is the status of a daemon, and its metrics in the embedded metric format: CloudWatch
@@ -41,6 +42,25 @@ func newHeartbeat(now time.Time, s status.Status, v status.Vitals) heartbeat {
 	if v.Filling > 0 {
 		metrics = append(metrics, metric{"Filling"})
 	}
-	directives := []directive{{"EtcdAppliance", [][]string{{"Cluster"}}, metrics}}
-	return heartbeat{AWS: metadata{now.UnixMilli(), directives}, Cluster: s.Cluster, Vitals: v, Status: s}
+	return heartbeat{AWS: newMetadata(now, metrics), Cluster: s.Cluster, Vitals: v, Status: s}
+}
+
+func newMetadata(at time.Time, metrics []metric) metadata {
+	return metadata{at.UnixMilli(), []directive{{"EtcdAppliance", [][]string{{"Cluster"}}, metrics}}}
+}
+
+// measured is a sample in the same format. The plots read these lines, because IAM can limit an
+// instance to its own log group, but not to its own metrics.
+type measured struct {
+	AWS     metadata `json:"_aws"`
+	Cluster string
+	trend.Sample
+}
+
+func newMeasured(cluster string, s trend.Sample) measured {
+	var metrics []metric
+	for _, name := range s.Names() {
+		metrics = append(metrics, metric{name})
+	}
+	return measured{newMetadata(s.At, metrics), cluster, s}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/events"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/trend"
 )
 
 const (
@@ -23,10 +24,11 @@ const (
 // Shipper sends what a daemon logs and knows. No method but [Shipper.Run] waits for CloudWatch, and its
 // memory is bounded: during an outage it drops the oldest lines.
 type Shipper struct {
-	name                  string
-	group                 atomic.Pointer[Group]
-	log, events, statuses queue
-	recent                recent
+	name                           string
+	group                          atomic.Pointer[Group]
+	log, events, statuses, samples queue
+	recentEvents                   recent[events.Event]
+	lastDay                        recent[trend.Minute]
 
 	beaten  time.Time
 	summary status.Summary // of the last heartbeat
@@ -51,6 +53,11 @@ func (s *Shipper) WriteLevel(level zerolog.Level, text []byte) (int, error) {
 
 // Emit queues an event.
 func (s *Shipper) Emit(e events.Event) { s.events.add(lineOf(e.Time, e)) }
+
+// Record queues a sample of a cluster.
+func (s *Shipper) Record(cluster string, sample trend.Sample) {
+	s.samples.add(lineOf(sample.At, newMeasured(cluster, sample)))
+}
 
 // Run sends until ctx ends, and then once more.
 func (s *Shipper) Run(ctx context.Context, board *status.Board, log zerolog.Logger) {
@@ -112,5 +119,6 @@ func (s *Shipper) send(ctx context.Context, board *status.Board, timeout time.Du
 		}
 		return err
 	}
-	return cmp.Or(flush(&s.statuses, statusStream), flush(&s.events, eventStream), flush(&s.log, cmp.Or(instance, "starting")), g.expire(ctx))
+	return cmp.Or(flush(&s.statuses, statusStream), flush(&s.events, eventStream), flush(&s.samples, sampleStream),
+		flush(&s.log, cmp.Or(instance, "starting")), g.expire(ctx))
 }

@@ -27,6 +27,11 @@ AWS::CloudWatch::Alarm:
   read: cloudwatch:DescribeAlarms cloudwatch:ListTagsForResource
   update: cloudwatch:DescribeAlarms cloudwatch:PutMetricAlarm cloudwatch:TagResource cloudwatch:UntagResource
   delete: cloudwatch:DeleteAlarms cloudwatch:DescribeAlarms
+AWS::CloudWatch::Dashboard:
+  create: cloudwatch:GetDashboard cloudwatch:PutDashboard
+  read: cloudwatch:GetDashboard
+  update: cloudwatch:PutDashboard
+  delete: cloudwatch:DeleteDashboards cloudwatch:GetDashboard
 AWS::EC2::LaunchTemplate:
   create: ec2:CreateLaunchTemplate ec2:CreateTags
   read: ec2:DescribeLaunchTemplates

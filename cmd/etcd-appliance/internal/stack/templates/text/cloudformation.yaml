@@ -875,6 +875,15 @@ Resources:
     Condition: HasEmail
     Properties: {Protocol: email, Endpoint: !Ref AlarmEmail, TopicArn: !If [OwnTopic, !Ref AlarmTopic, !Ref Topic]}
   <% Alarms %>
+  # The names of dashboards are unique in the whole account.
+  Dashboard:
+    Type: AWS::CloudWatch::Dashboard
+    Condition: Monitor
+    DependsOn: [StackVersionMustNotChange]
+    Properties:
+      DashboardName: !Sub etcd-cluster-${StackVersion}-${AWS::Region}
+      DashboardBody: !Sub |
+        <% Dashboard %>
 
 Outputs:
   AlarmTopic:

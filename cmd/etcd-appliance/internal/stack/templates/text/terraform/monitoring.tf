@@ -46,4 +46,13 @@ resource "aws_vpc_security_group_ingress_rule" "metrics" {
   cidr_ipv4         = var.metrics_cidr
 }
 
+# The names of dashboards are unique in the whole account.
+resource "aws_cloudwatch_dashboard" "cluster" {
+  count          = var.cloudwatch ? 1 : 0
+  dashboard_name = "${local.name}-${local.region}"
+  dashboard_body = <<-END
+    <% Dashboard %>
+  END
+}
+
 <% Alarms %>
