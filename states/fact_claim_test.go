@@ -103,3 +103,15 @@ func TestRestoredOn_InheritsTheChecksThatAreStillDue(t *testing.T) {
 		t.Errorf("%s is to check %d clusters", claim, claim.continued())
 	}
 }
+
+func TestNextToken_KeepsTheMarkOfSeparatePorts(t *testing.T) {
+	for token, want := range map[string]string{
+		"prod-i-a-1-ports_2-s0a0a0a0a-auto": "prod-i-b-2-ports_2-tolerates_1",
+		"prod-i-a-1-s0a0a0a0a":              "prod-i-b-2-tolerates_1",
+	} {
+		old := ClaimRecord{Token: token}
+		if got := old.NextToken("prod", "i-b", time.Unix(2, 0), 1); got != want || !isEarlierToken(token, got) {
+			t.Errorf("%s is followed by %s, want %s and a later time", token, got, want)
+		}
+	}
+}

@@ -38,6 +38,7 @@ var verbs = map[string]func(*goldenCase, string) error{
 	"existing":       (*goldenCase).existing,       // existing h-h (--join; a host, and no instance)
 	"unpublish":      (*goldenCase).unpublish,      // unpublish A
 	"tls":            (*goldenCase).tls,            // tls of clients | tls of clients and peers | tls key (authority key) | tls none
+	"ports":          (*goldenCase).ports,          // ports auto | on | off (the setting, with an HTTP port) | ports published: i-a, i-b (the record for gRPC with TLS)
 	"authentication": (*goldenCase).authentication, // authentication on (the setting) | authentication enabled (by this daemon)
 	"certificates":   (*goldenCase).certificates,   // certificates valid | certificates none (from the authority key)
 	"tagged":         (*goldenCase).tagged,         // tagged alias/etcd (the key in the tag of the group) | tagged http allowed | tagged http closed
@@ -211,6 +212,26 @@ func (d *goldenCase) threshold(rest string) error {
 	d.config.DefragmentFrom = databaseOf(rest).Size
 	d.machine.config = d.config
 	return nil
+}
+
+func (d *goldenCase) ports(rest string) error {
+	head, list := elements(rest)
+	if head[0] != "published" {
+		d.config.HTTPPort, d.config.SeparatePorts = 2383, map[string]Fact{"on": Yes, "off": No}[rest]
+		d.machine.config = d.config
+		return nil
+	}
+	err := d.zone(rest)
+	for service, port := range map[string]string{"_etcd-client": "2379", "_etcd-server": "2380"} {
+		var values []string
+		for _, words := range list {
+			_, address, _ := parseInstance(words[0])
+			values = append(values, "1 1 "+port+" "+dnsNameOf(address)+".")
+		}
+		d.setRecord(service+"._tcp.releaseetcd", "SRV", 60, nil)
+		d.setRecord(service+"-ssl._tcp.releaseetcd", "SRV", 60, values)
+	}
+	return err
 }
 
 func (d *goldenCase) tls(rest string) error {

@@ -59,7 +59,7 @@ func TestBench_FailsIfItMissesDocumentedFigure(t *testing.T) {
 
 func TestBench_RejectsWhatItCannotDoBeforeItMeasures(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--only nothing":                "give one of writes, cluster, loss, upgrade, archive",
+		"--only nothing":                "give one of requests, writes, cluster, loss, upgrade, archive",
 		"--only archive --write x.md":   "--only measures a part",
 		"--write ../../docs/backups.md": "no place for the table",
 	} {

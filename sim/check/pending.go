@@ -183,7 +183,11 @@ func (c *Checker) pendingRecords(addresses []string) string {
 	slices.Sort(addresses)
 	srv, claimed := 0, c.world.Plan.Claim != "route53"
 	var published []string
+	wanted := 3
 	for _, r := range c.world.Cloud.Records(c.world.ZoneID) {
+		if strings.HasPrefix(r.Name, "_etcd-client-ssl.") { // with TLS, HTTP clients have their own
+			wanted++
+		}
 		switch {
 		case r.Type == "A":
 			published = slices.Sorted(slices.Values(r.Values))
@@ -197,8 +201,8 @@ func (c *Checker) pendingRecords(addresses []string) string {
 	switch {
 	case !slices.Equal(published, addresses):
 		return fmt.Sprintf("DNS has %v instead of %v", published, addresses)
-	case srv != 3:
-		return fmt.Sprintf("%d of 3 SRV records are right", srv)
+	case srv != wanted:
+		return fmt.Sprintf("%d of %d SRV records are right", srv, wanted)
 	case !claimed:
 		return "the claim is not formed"
 	}

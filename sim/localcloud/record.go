@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/defaultstack"
 )
 
 // Request is what IAM evaluates for a call. Its actions, resources and condition keys are those of
@@ -85,6 +86,9 @@ func (s *Server) record(r *http.Request, caller, region, service string) {
 	}
 	for _, one := range requests {
 		one.Principal = principal
+		if one.ResourcePolicy != nil && one.Context != nil { // only a key's policy has a condition on it
+			one.Context["aws:userid"] = defaultstack.RoleID(principal) + ":session"
+		}
 		s.recording.requests[source][fmt.Sprint(one)] = one
 	}
 }

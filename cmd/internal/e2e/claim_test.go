@@ -133,6 +133,12 @@ func publishedExactly(ctx context.Context, t *testing.T, r *rig.Rig, n int) (ide
 	for _, values := range want {
 		slices.Sort(values)
 	}
+	eventually(ctx, t, func() error { // nothing waits for this record
+		if http := "SRV _etcd-client-ssl-http._tcp." + name; !slices.Equal(recordsOf(r)[http], want[http]) {
+			return fmt.Errorf("%s is %q", http, recordsOf(r)[http])
+		}
+		return nil
+	})
 	got, claim := recordsOf(r), "TXT _etcd-bootstrap."+name
 	// A long text is split into several strings.
 	token, err := tokenOf(strings.NewReplacer(`" "`, "", `"`, "").Replace(strings.Join(got[claim], "\n")), v)

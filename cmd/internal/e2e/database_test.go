@@ -165,9 +165,9 @@ func TestDatabase_CompactsHistoryWithoutAdviceToDelete(t *testing.T) {
 			})
 		}
 	}
-	put(60)
+	put(50) // pages that wait to be freed count as used, and a compaction now would begin a pause
 	(&archivedCluster{Rig: r, t: t, ctx: ctx}).archived()
-	put(14)
+	put(24)
 	eventually(ctx, t, func() (err error) {
 		for _, in := range view.InService() {
 			now, failed := statusOf(ctx, &in)

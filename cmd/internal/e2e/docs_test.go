@@ -73,7 +73,7 @@ func TestDocs_CommandsWork(t *testing.T) {
 func connectsEtcdctl(t *testing.T) string {
 	t.Helper()
 	for _, c := range commandsOf(t, filepath.Join(checkout, "docs", "scripts.md")) {
-		if strings.Contains(c.text, "--user root --days 1") {
+		if strings.Contains(c.text, "--user root > etcd.env") {
 			return c.text
 		}
 	}

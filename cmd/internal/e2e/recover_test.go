@@ -249,6 +249,12 @@ func TestRecover_WithoutOperator(t *testing.T) {
 				stops = append(stops, c.write(n, acked))
 				defer stops[n]()
 			}
+			eventually(ctx, t, func() error { // on a busy machine, the clients take seconds to connect
+				if n := acked.Progress().Acked; n < 50 {
+					return fmt.Errorf("the clients have written %d keys", n)
+				}
+				return nil
+			})
 			begin := c.loseMajority(view, o.archive)
 			last := c.announced(func() *exec.Cmd {
 				if o.archive { // its etcd was restarted without a quorum, and only members may use the peer port

@@ -39,12 +39,25 @@ func TestApplication(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"a timer that signs", a.mayNotSign}, {"the printed step", a.connects}, {"renewal", a.renewsTwice}, {"expiry", a.raisesAlarm},
-		{"password", a.logsInWithPassword}, {"copied certificate", a.renewsByHand}, {"dismiss", a.isDismissed},
+		{"password", a.logsInWithPassword}, {"copied certificate", a.renewsByHand}, {"dismiss", a.isDismissed}, {"the last day", a.isPlotted},
 	} {
 		if !t.Run(step.name, step.run) {
 			return
 		}
 	}
+}
+
+// isPlotted reads what the daemons have measured, and etcd's metrics without a certificate.
+func (a *application) isPlotted(t *testing.T) {
+	t.Log(a.types(t, "", 0, `quota of [^\n]*highest.*Requests per second: \d.*Disk latency[^\n]* ms at.*Memory[^\n]* % at.*Changes of the leader: `, "slow apps --since 20m"))
+	a.types(t, "", 0, `"database_size"`, "slow apps --since 24h --json")
+	a.types(t, "", 78, "more than 14 days", "slow apps --since 400h")
+	member := a.machines()[0]
+	metrics := sh(t, member, "curl -fsS http://127.0.0.1:2381/metrics/etcd")
+	if !strings.Contains(metrics, "\netcd_server_has_leader 1\n") || strings.Contains(metrics, "/web/") {
+		t.Errorf("etcd's metrics lack the leader, or have a key:\n%s", metrics)
+	}
+	eventually(t, patience, member, "curl -fsS http://127.0.0.1:2381/view | grep -q 'highest'")
 }
 
 // launchHost boots a machine with a role, and runs a command on it that installs the program.

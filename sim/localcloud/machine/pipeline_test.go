@@ -126,8 +126,13 @@ func (u user) inspectsCopy(t *testing.T) {
 	u.types(t, "", 0, "Manager\n_etcd-appliance/imported\n$", "etcdctl staging role list") // the copy's own leader has added it
 	u.types(t, "", 0, "Authentication Status: true", "etcdctl staging auth status")
 	u.types(t, "", 0, "The user app may read and write", "admit staging app --prefix /app/ --dir staging")
-	if policy := cloud.Stacks().PolicyOf("staging"); strings.Contains(policy, "prod-bucket") {
-		t.Errorf("the copy's instances can read the original's archive:\n%s", policy)
+	tags := cloud.Stacks().RoleTagsOf
+	const archiveTag = "aws:PrincipalTag/etcd-appliance:archive"
+	for name, want := range map[string]string{"prod": "ExplicitlyDenied", "staging": "Allowed"} {
+		read := localcloud.Request{Action: "s3:GetObject", Resource: fmt.Sprint("arn:aws:s3:::", tags(name)[archiveTag], "snapshot/1"), Context: tags("staging")}
+		if got := iamtest.Evaluate(t, cloud.Stacks().PolicyOf("staging"), []localcloud.Request{read})[0]; got != want {
+			t.Errorf("the copy's instances read %s: %s, want %s", read.Resource, got, want)
+		}
 	}
 }
 

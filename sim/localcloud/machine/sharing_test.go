@@ -71,7 +71,7 @@ func (s *sharing) admit(t *testing.T, app, role, watched, flags string) *tenant 
 	return a
 }
 
-const etcdctlOfTenant = ". /root/etcd.env && /opt/etcd/bin/etcdctl --command-timeout 30s "
+const etcdctlOfTenant = ". /root/etcd.env && /opt/etcd/bin/etcdctl --command-timeout 30s --dial-timeout 30s " // a login has the second
 
 func (a *tenant) etcdctl(t *testing.T, pattern, args string) {
 	t.Helper()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -59,16 +58,13 @@ func (v *Service) record(d *deployment, id, action string, err error) {
 	case action == "CREATE" && d.engine.typeOf(id) == groupType && d.physical(id) == "":
 		status = "CREATE_IN_PROGRESS"
 	}
-	var policy []byte
-	if id == "Role" && action != "DELETE" && err == nil {
-		role, _ := d.engine.properties(id) // a template that cannot be evaluated gives no policy
-		for _, inline := range role.list("Policies") {
-			policy, _ = json.Marshal(inline["PolicyDocument"])
-		}
+	var ofRole properties
+	if (id == "Role" || d.engine.typeOf(id) == rolePolicyType) && action != "DELETE" && err == nil {
+		ofRole, _ = d.engine.properties(id) // a template that cannot be evaluated gives no policy
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	d.policy = cmp.Or(string(policy), d.policy)
+	d.role.note(ofRole)
 	physical := cmp.Or(d.engine.resources[id]["Ref"], d.physical(id))
 	d.resources = append(slices.DeleteFunc(d.resources, func(r types.StackResource) bool { return *r.LogicalResourceId == id }),
 		types.StackResource{LogicalResourceId: &id, PhysicalResourceId: &physical, ResourceStatus: types.ResourceStatus(status)})

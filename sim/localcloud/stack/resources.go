@@ -46,7 +46,7 @@ func init() { // not in the declaration, because the functions refer to the tabl
 		"AWS::IAM::InstanceProfile":      {accept, nil},
 		"AWS::IAM::Policy":               {accept, nil},
 		"AWS::IAM::Role":                 {accept, nil},
-		"AWS::IAM::RolePolicy":           {accept, nil},
+		rolePolicyType:                   {accept, nil},
 		"AWS::KMS::Alias":                {createAlias, updateAlias},
 		"AWS::KMS::Key":                  {createKey, nil},
 		ruleType:                         {createRule, updateRule},

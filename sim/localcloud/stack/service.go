@@ -41,7 +41,7 @@ type deployment struct {
 	resources  []types.StackResource
 	events     []types.StackEvent // the oldest first
 	changeSets map[string]*changeSet
-	policy     string     // of the resource Role
+	role       instanceRole
 	noEcho     []string   // the parameters whose values are masked
 	lastGood   *changeSet // what a rollback returns to
 	failure    error      // ends the wait for a resource of the running update
@@ -105,18 +105,6 @@ func (v *Service) Names() (names []string) {
 		}
 	}
 	return names
-}
-
-// PolicyOf returns the policy of the instance role of the last stack with a name.
-func (v *Service) PolicyOf(name string) string {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for _, d := range slices.Backward(v.stacks) {
-		if *d.StackName == name {
-			return d.policy
-		}
-	}
-	return ""
 }
 
 func (d *deployment) physical(id string) string {

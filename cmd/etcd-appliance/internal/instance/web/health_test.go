@@ -30,3 +30,10 @@ func TestHealth_ShowsOnlyWhetherTheMemberServes(t *testing.T) {
 		}
 	}
 }
+
+// The templates' load balancer takes a missing path for a healthy member.
+func TestHealth_IsAtThePathOfTheTemplates(t *testing.T) {
+	if got := get(t, newBoard().Handler(), "/takes-clients").Code; got != http.StatusServiceUnavailable {
+		t.Errorf("a daemon without a member returns %d", got)
+	}
+}

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"context"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -142,5 +144,20 @@ func TestCertificateGauges_ShowTheFirstExpiryOfEachFile(t *testing.T) {
 	plain := boardOf(leading(), follows)
 	if got := gauges(plain); len(got) > 0 {
 		t.Errorf("without TLS: %q", got)
+	}
+}
+
+func TestEtcdMetrics_AreThoseOfTheOwnServer(t *testing.T) {
+	o := leading()
+	o.Process.Clients = "https://0.0.0.0:2379"
+	b := boardOf(o, wonLeadership)
+	b.EtcdMetrics = func(_ context.Context, endpoint string) ([]byte, error) { return []byte("# " + endpoint), nil }
+	if got := get(t, b.Handler(), "/metrics/etcd"); got.Code != http.StatusOK || got.Body.String() != "# https://10.0.0.1:2379" {
+		t.Errorf("%d %s", got.Code, got.Body)
+	}
+	o.Process.Running = states.No
+	b.turn(o, wonLeadership)
+	if got := get(t, b.Handler(), "/metrics/etcd"); got.Code != http.StatusServiceUnavailable {
+		t.Errorf("without a server: %d %s", got.Code, got.Body)
 	}
 }

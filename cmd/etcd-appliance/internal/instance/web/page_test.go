@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/trend"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -120,6 +121,23 @@ func TestPage_RunsItsScript(t *testing.T) {
 		`class="box current" data-state="LeadingHousekeeping"`, `class="way taken" data-edge="Running LeadingHousekeeping"`,
 		"<dd>http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379</dd>",
 		`<code>releaseetcd.<wbr>example.<wbr>org<wbr></code><button data-copy="">`, `<b class="warn">expires in 19d23h</b>`, "last transition 0s ago",
+	} {
+		if !strings.Contains(body, want) {
+			t.Errorf("does not show %q", want)
+		}
+	}
+}
+
+func TestPage_PlotsTheLastDayAndListsTheApplications(t *testing.T) {
+	o := leading()
+	o.Access.Applications = []states.Application{{Name: "shop", MaxSize: 2 << 20, IsStopped: true}}
+	b := boardOf(o, wonLeadership)
+	b.StoredMinutes = func() []trend.Minute {
+		return []trend.Minute{{At: noon.Add(-time.Hour), RequestRate: new(400.0)}, {At: noon, RequestRate: new(100.0)}}
+	}
+	body := dom(t, b)
+	for _, want := range []string{
+		"Requests per second<p>100 at 12:00, highest 400 at 11:00</p>", "height: max(1px, 25%)", `<dt>shop</dt><dd>limited to 2 MiB <b class="warn">OVER ITS LIMIT</b>`,
 	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("does not show %q", want)

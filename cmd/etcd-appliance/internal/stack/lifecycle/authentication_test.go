@@ -39,10 +39,10 @@ func TestCreate_PromisesPrefixOnlyWithAuthentication(t *testing.T) {
 		set, want string
 		variable  bool
 	}{
-		{"Authentication=on", ":2379\nTo give an application access:\n[^\n]*--prefix /app/", false},
-		{"Authentication=off", ":2379\n[^\n]*without authentication[^\n]*\n[^\n]*\n[^\n]*admit app --role", true},
+		{"Authentication=on", ":2379\n[^\n]*:2383\nTo give an application access:\n[^\n]*--prefix /app/", false},
+		{"Authentication=off", ":2379\n[^\n]*:2383\n[^\n]*without authentication[^\n]*\n[^\n]*\n[^\n]*admit app --role", true},
 		{"Tls=off", ":2379\n[^\n]*without authentication[^\n]*\nTo check", false},
-		{"RestoreFrom=s3://backups/prod", ":2379\n[^\n]*only if authentication is on", false},
+		{"RestoreFrom=s3://backups/prod", ":2379\n[^\n]*:2383\n[^\n]*only if authentication is on", false},
 	} {
 		t.Run(c.set, func(t *testing.T) {
 			d := newDesk(t)

@@ -37,9 +37,9 @@ func (d *desk) expectRules(want ...string) {
 
 func TestCreate_OpensCertificatePortWithTLS(t *testing.T) {
 	for setting, want := range map[string][]string{
-		"InstanceCount=1":      {"2379 10.0.0.0/16", "2382 10.0.0.0/16"},
+		"InstanceCount=1":      {"2379 10.0.0.0/16", "2382 10.0.0.0/16", "2383 10.0.0.0/16"},
 		"Tls=off":              {"2379 10.0.0.0/16"},
-		"RoleCertificates=off": {"2379 10.0.0.0/16"},
+		"RoleCertificates=off": {"2379 10.0.0.0/16", "2383 10.0.0.0/16"},
 	} {
 		t.Run(setting, func(t *testing.T) {
 			d := newDesk(t)
@@ -66,10 +66,10 @@ func TestCreate_AdmitsOnlyTheSecurityGroup(t *testing.T) {
 	d.expect(d.create("ClientCidr="), "!^no client could connect")
 	d.expect(d.create("ClientSecurityGroup="+app, "Join=10.0.0.5"), "!^the members in Join.*set ClientCidr")
 	d.running("ClientSecurityGroup=" + app)
-	d.expectRules("2379 "+app, "2382 "+app)
+	d.expectRules("2379 "+app, "2382 "+app, "2383 "+app)
 	d.must(d.delete(Deletion{}))
 	d.expect(d.create(), "open to clients in "+app+"\n.*Clients in "+app+" connect")
-	d.expectRules("2379 "+app, "2382 "+app)
+	d.expectRules("2379 "+app, "2382 "+app, "2383 "+app)
 }
 
 // The cluster is unhealthy, so each update would be refused if it seemed to replace the instances.
@@ -97,7 +97,7 @@ func TestUpdate_ChangesClientsWithoutReplacingInstances(t *testing.T) {
 		d.expect(err, "!"+c.plan+".*the stack is updated, but")
 		var want []string
 		for _, source := range c.sources {
-			want = append(want, "2379 "+source, "2382 "+source)
+			want = append(want, "2379 "+source, "2382 "+source, "2383 "+source)
 		}
 		d.expectRules(want...)
 	}

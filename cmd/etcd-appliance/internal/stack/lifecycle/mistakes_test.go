@@ -89,6 +89,7 @@ var mistakes = []struct {
 	{"--set=ClientCidr2=10.1.0.0/61", refused, "ClientCidr2 cannot be"},
 	{"--set=ClientCidr3=10.1.0/16", refused, "ClientCidr3 cannot be"},
 	{"--set=Tls=off", refused, "removes the CA key"},
+	{"--set=SeparatePorts=true", refused, "use one of auto, on, off"},
 	{"--set=Authentication=off", refused, "only to a new cluster.*auth disable"},
 	{"--set=AuthorityKeyArn=arn:aws:kms:eu-central-1:123456789012:key/other", refused, "rekey first"},
 	{"--set=OperatorRole=admin", refused, "OperatorRole cannot be"},

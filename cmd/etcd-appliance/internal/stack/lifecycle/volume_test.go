@@ -30,7 +30,7 @@ func TestVolume_GetsItsSpeed(t *testing.T) {
 	d.expect(d.create("VolumeIops=10001"), "!^a gp3 volume of 20 GiB cannot have 10001 IOPS\nuse --volume-size 21 ")
 	// 3 x (5,000 IOPS x 0.005 + 125 MiB/s x 0.04) = 90 USD more than the 236 of the manual.
 	d.expect(d.create("VolumeIops=8000", "VolumeThroughput=250", "CloudWatch=off"),
-		"20 GiB, 8000 IOPS and 250 MiB/s.*about 349 USD.*Warning +m6i.large sustains 3600 IOPS and 77 MiB/s")
+		"20 GiB, 8000 IOPS and 250 MiB/s.*about 353 USD.*Warning +m6i.large sustains 3600 IOPS and 77 MiB/s")
 	expectSpeed(8000, 250)
 	d.expect(d.typed("--volume-size=15 --force"), "!15 GiB cannot have 8000 IOPS")
 	d.expect(d.typed("--volume-iops=3000 --volume-throughput=125"), "are all replaced")

@@ -126,7 +126,7 @@ func variablesOf(t *testing.T, parameters map[string]string) map[string]any {
 		"Source": "release", "SourceSha256": "release_sha256", "SourceObjectArn": "release_object_arn", "VpcId": "vpc_id", "InstanceCount": "instance_count", "OperatorRole": "operator_role",
 		"Join": "join", "RestoreFrom": "restore_from", "AlarmEmail": "alarm_email", "MetricsCidr": "metrics_cidr", "OnQuorumLoss": "on_quorum_loss",
 		"AuthorityKeyArn": "authority_key_arn", "VolumeIops": "volume_iops", "VolumeThroughput": "volume_throughput",
-		"KeepVolumesDays": "keep_volumes_days",
+		"KeepVolumesDays": "keep_volumes_days", "SeparatePorts": "separate_ports",
 	}
 	variables := map[string]any{}
 	clients := []string{}
@@ -173,7 +173,7 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 			"SourceObjectArn": "arn:aws:s3:::my-bucket/etcd-appliance.tar.gz", "ReplaceUnhealthyAfter": "15m", "OperatorRole": "arn:aws:iam::123456789012:role/operator",
 			"RestoreFrom": "s3://production/main", "LoadBalancer": "on", "Source": "s3://releases/0a/etcd-appliance.tar.gz",
 			"AlarmEmail": "night@example.org", "MetricsCidr": "10.7.0.0/24", "Settings": "ETCD_APPLIANCE_COMPACT_AFTER=off", "OnQuorumLoss": "recover",
-			"Authentication": "off", "KeepVolumesDays": "3",
+			"Authentication": "off", "KeepVolumesDays": "3", "SeparatePorts": "on",
 		},
 		"zone and archive exist, and the cluster spans regions": {
 			"HostedZoneId": "Z0EXISTING", "ArchiveBucket": "my-backups", "ActiveRegions": "eu-central-1,eu-west-1", "InstanceCount": "5", "ClientCidr2": "10.1.0.0/16", "Tls": "off",
