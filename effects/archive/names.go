@@ -16,6 +16,9 @@ func isFolder(name string) bool {
 
 // IsObject reports whether a name below an archive's prefix is one that the archive uses.
 func IsObject(name string) bool {
+	if strings.HasPrefix(name, accessCopiesDir) || strings.HasPrefix(name, removalsDir) {
+		return true
+	}
 	switch parts := strings.Split(name, "/"); len(parts) {
 	case 1:
 		return name == checkName
