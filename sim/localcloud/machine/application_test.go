@@ -52,7 +52,8 @@ func (a *application) isPlotted(t *testing.T) {
 	t.Log(a.types(t, "", 0, `quota of [^\n]*highest.*Requests per second: \d.*Disk latency[^\n]* ms at.*Memory[^\n]* % at.*Changes of the leader: `, "slow apps --since 20m"))
 	a.types(t, "", 0, `"database_size"`, "slow apps --since 24h --json")
 	a.types(t, "", 78, "more than 14 days", "slow apps --since 400h")
-	member := a.machines()[0]
+	members, _ := a.awaits(t, ".")
+	member := cloud.Machine(members[0].Instance)
 	metrics := sh(t, member, "curl -fsS http://127.0.0.1:2381/metrics/etcd")
 	if !strings.Contains(metrics, "\netcd_server_has_leader 1\n") || strings.Contains(metrics, "/web/") {
 		t.Errorf("etcd's metrics lack the leader, or have a key:\n%s", metrics)
