@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -46,6 +47,7 @@ func TestClients(t *testing.T) {
 		name   string
 		happen func(*event)
 	}{
+		{"idle", (*event).idles},
 		{"frozen", (*event).freezes},
 		{"stalled disk", (*event).stalls},
 		{"overload", (*event).isOverloaded},
@@ -140,8 +142,10 @@ func (e *event) awaitClients() {
 }
 
 // connects returns an error unless a new client can connect to the leader of the event.
-func (e *event) connects() error {
-	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Second}, "tcp", e.leader.Address+":2379", e.Options().TLS)
+func (e *event) connects() error { return errors.Join(e.connectsTo("2379"), e.connectsTo("2383")) }
+
+func (e *event) connectsTo(port string) error {
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Second}, "tcp", net.JoinHostPort(e.leader.Address, port), e.Options().TLS)
 	if err == nil {
 		c.Close()
 	}
@@ -149,10 +153,37 @@ func (e *event) connects() error {
 }
 
 func (e *event) isShedding() error {
-	if err := e.connects(); !errors.Is(err, syscall.ECONNRESET) {
-		return errors.Join(errors.New("a new connection is not reset"), err)
+	for _, port := range []string{"2379", "2383"} {
+		if err := e.connectsTo(port); !errors.Is(err, syscall.ECONNRESET) {
+			return errors.Join(fmt.Errorf("a new connection to port %s is not reset", port), err)
+		}
 	}
 	return nil
+}
+
+// idles lasts for more than five pings of each client. gRPC's server disconnects a client at the third
+// ping that breaks its rules.
+func (e *event) idles() {
+	e.startExamples(time.Second, time.Second)
+	e.begin()
+	connections := func() (list []string) {
+		out, err := exec.CommandContext(e.ctx, "ss", "-Htnp", "state", "established", "dst", e.leader.Address+":2379").Output()
+		e.must(err)
+		for line := range strings.Lines(string(out)) {
+			if !strings.Contains(line, `"etcd`) && !strings.Contains(line, `"e2e.test"`) {
+				list = append(list, strings.Fields(line)[2])
+			}
+		}
+		return list
+	}
+	before := connections()
+	time.Sleep(time.Minute)
+	after := connections()
+	if len(before) < len(e.clients) || slices.ContainsFunc(before, func(c string) bool { return !slices.Contains(after, c) }) {
+		e.t.Errorf("%d clients had the connections %v, and now have %v", len(e.clients), before, after)
+	}
+	e.at = time.Now()
+	e.judge(0)
 }
 
 func (e *event) freezes() {
