@@ -24,7 +24,7 @@ func TestInput_SettingsFilesHaveLimit(t *testing.T) {
 	for size, refused := range map[int]bool{64 << 10: false, 64<<10 + 1: true} {
 		path := fileWith(t, strings.Repeat("#", size))
 		_, environment := readEnvironment(path)
-		_, yaml := readYAML(path)
+		_, yaml := readConfigFile(path)
 		for _, err := range []error{environment, yaml} {
 			if (err != nil) != refused || refused && (IsLate(err) || !strings.Contains(err.Error(), "limit of 64 KiB")) {
 				t.Errorf("%d bytes: %v", size, err)
@@ -95,7 +95,7 @@ func TestInput_ManyUnknownSettingsAreCheap(t *testing.T) {
 }
 
 func TestInput_YAMLInMarkdownFence(t *testing.T) {
-	if _, err := readYAML(fileWith(t, "```yaml\nclient-port: 1\n```\n")); !strings.Contains(cli.HintOf(err), "Markdown") {
+	if _, err := readConfigFile(fileWith(t, "```yaml\nclient-port: 1\n```\n")); !strings.Contains(cli.HintOf(err), "Markdown") {
 		t.Error(err)
 	}
 }

@@ -1,15 +1,10 @@
 package config
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
@@ -169,12 +164,12 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 	if path == "" {
 		return say, nil
 	}
-	root, err := readYAML(path)
+	root, err := readConfigFile(path)
 	if err != nil {
 		return nil, err
 	}
 	for i := 0; i+1 < len(root.Content); i += 2 {
-		key, value := root.Content[i], resolved(root.Content[i+1])
+		key, value := root.Content[i], Resolved(root.Content[i+1])
 		name, at := key.Value, fmt.Sprintf("%s:%d", path, key.Line)
 		f := known.Lookup(name)
 		if f == nil || name == "config" {
@@ -189,7 +184,7 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 			elements = value.Content
 		}
 		for _, e := range elements {
-			e = resolved(e)
+			e = Resolved(e)
 			if e.Kind == yaml.MappingNode && name == "etcd-arg" { // as from a colon and a space in JSON
 				return nil, cli.WithHint(fmt.Errorf("%s:%d: etcd-arg: takes no nested value", path, e.Line), "write each flag as '--NAME=VALUE', in single quotes")
 			}
@@ -210,14 +205,7 @@ func fromFile(path string, known *pflag.FlagSet) (source, error) {
 	return say, nil
 }
 
-// resolved returns the node that an alias stands for, and any other unchanged.
-func resolved(n *yaml.Node) *yaml.Node { return cmp.Or(n.Alias, n) }
-
-// strangeInYAML matches what editors and web pages put in the place of spaces and quotes.
-var strangeInYAML = regexp.MustCompile(`(?m)^ *\t|[\x{a0}\x{2000}-\x{200b}\x{202f}“”„‘’]`)
-
-// readYAML returns the mapping of a file with one document. An empty file is an empty mapping.
-func readYAML(path string) (*yaml.Node, error) {
+func readConfigFile(path string) (*yaml.Node, error) {
 	const hint = "a configuration file is one YAML mapping, such as cluster-name: prod"
 	text, err := readSettings(path)
 	if errors.Is(err, datadir.ErrTooLarge) {
@@ -226,30 +214,7 @@ func readYAML(path string) (*yaml.Node, error) {
 	if err != nil {
 		return nil, Late(cli.WithHint(err, "--config or ETCD_APPLIANCE_CONFIG must name a readable YAML file"))
 	}
-	var document, second yaml.Node
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	switch err := decoder.Decode(&document); {
-	case errors.Is(err, io.EOF):
-		return &document, nil
-	case err != nil:
-		if bytes.Contains(text, []byte("```")) {
-			return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), "delete the Markdown fence: the lines with ```")
-		}
-		if at := strangeInYAML.FindIndex(text); at != nil {
-			r := environmentReader{text: string(text)}
-			strange, _ := utf8.DecodeLastRune(text[:at[1]])
-			return nil, cli.WithHint(fmt.Errorf("%s:%s: %w", path, r.position(at[1]-utf8.RuneLen(strange)), err), fmt.Sprintf("write a plain space or quote instead of %+q", strange))
-		}
-		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), hint)
-	}
-	root := document.Content[0]
-	if root.Kind != yaml.MappingNode && root.Tag != "!!null" {
-		return nil, cli.WithHint(fmt.Errorf("%s:%d: not a mapping of keys to values", path, root.Line), hint)
-	}
-	if err := decoder.Decode(&second); !errors.Is(err, io.EOF) {
-		return nil, cli.WithHint(fmt.Errorf("%s: more than one YAML document", path), hint)
-	}
-	return root, nil
+	return ParseYAML(path, text, hint)
 }
 
 func hintForKey(name string, known *pflag.FlagSet) string {
