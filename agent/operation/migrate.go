@@ -32,9 +32,11 @@ type Migrate struct {
 	Clock    archive.Clock
 	Parallel func(n int, f func(int))
 
-	Yes     bool          // the plan is confirmed in advance
-	Force   bool          // continue although clients use the members that go
-	Observe time.Duration // how long their requests are counted
+	Yes bool // the plan is confirmed in advance
+	// OnConfirmed is called before a change that Yes has confirmed. It may be nil.
+	OnConfirmed func()
+	Force       bool          // continue although clients use the members that go
+	Observe     time.Duration // how long their requests are counted
 
 	removedLast bool // this command has removed the last old member through a quorum
 }
@@ -82,6 +84,9 @@ func (m *Migrate) observe(ctx context.Context) (s effects.Sides, g GroupSize, er
 }
 
 func (m *Migrate) confirm(ctx context.Context, question string) bool {
+	if m.Yes && m.OnConfirmed != nil {
+		m.OnConfirmed()
+	}
 	return m.Yes || m.Person.Confirm(ctx, question)
 }
 

@@ -13,6 +13,8 @@ type Plan struct {
 	On       states.ClaimMember
 	Replaces uint64 // 0 if no cluster is known
 	From     states.Restore
+	// Source is the ID of the cluster that has written the data. It is 0 for a snapshot file, which does not tell.
+	Source uint64
 	// Revision is the recovery point: the new cluster has all writes up to it. It is 0 if the
 	// member does not report it.
 	Revision int64

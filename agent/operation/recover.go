@@ -32,7 +32,7 @@ func Recover(ctx context.Context, p Ports, yes bool) (Outcome, error) {
 			return Outcome{}, err
 		}
 		on := r.seen.On.ClaimMember
-		plan = &Plan{On: on, Replaces: r.old, From: states.Restore{Cluster: r.old, Kept: true}}
+		plan = &Plan{On: on, Replaces: r.old, Source: r.old, From: states.Restore{Cluster: r.old, Kept: true}}
 		if begun, err := r.begin(ctx, r, plan, on.ID == r.here); !begun || err != nil {
 			return Outcome{Declined: err == nil}, err
 		}

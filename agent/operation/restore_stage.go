@@ -57,6 +57,10 @@ func (r *restoration) stage(ctx context.Context, p *Plan) error {
 	if err := r.Host.Staging(p.Token).Check(); err != nil {
 		return err
 	}
+	if p.Source = p.From.Cluster; p.Source == 0 && s.plan != nil {
+		id, _, _ := strings.Cut(s.plan.Folder, "-")
+		p.Source, _ = strconv.ParseUint(id, 16, 64) // a folder begins with the ID
+	}
 	if p.From.Cluster == 0 {
 		// A claim names the cluster that the data is from. With an ID that no archive has, no daemon
 		// can restore other data in its place.

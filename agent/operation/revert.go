@@ -142,6 +142,15 @@ func (r *reverter) run(ctx context.Context) error {
 	if err := r.observe(ctx); err != nil {
 		return err
 	}
+	err := r.revert(ctx)
+	if errors.Is(err, archive.ErrEarlier) && r.Target.Folder != "" && !r.Target.Time.IsZero() {
+		r.Target.Folder = "" // the time is before a restore or a deletion, and selects the cluster of that moment
+		return r.revert(ctx)
+	}
+	return err
+}
+
+func (r *reverter) revert(ctx context.Context) error {
 	_, err := archive.Rebuild(ctx, r.Store, r.Target, func(source *archive.Plan) error {
 		if err := r.findEnd(ctx, source); err != nil {
 			return err

@@ -121,7 +121,7 @@ func openDrill(ctx context.Context, call *command.Call, o *drill.Options) error 
 		r := operation.RevertRequest{Apply: true, At: ui.UTC(at), UntilNow: true}
 		r.Prefixes, r.Target.Time = []string{prefix}, at.Truncate(time.Second)
 		return withMembers(ctx, call, func(etcd *cluster.Keyspace) error {
-			return revert.Run(ctx, &ui.Terminal{Out: io.Discard, Err: io.Discard}, etcd, o.Archive, call.SpoolDir(), r)
+			return revert.Run(ctx, &ui.Terminal{Out: io.Discard, Err: io.Discard}, etcd, o.Archive, call.SpoolDir(), r, false)
 		})
 	}
 	return errors.Join(errs[:]...)

@@ -30,6 +30,7 @@ func newHistoryCommand() *cobra.Command {
 	var id string
 	var prefixes ui.Repeated
 	var since, until ui.PastTime
+	var hidesValues bool
 	cmd := &cobra.Command{
 		Use:   "history [CLUSTER] {KEY | --prefix PREFIX} [s3://BUCKET/PREFIX]",
 		Short: "show the archived changes to a key or prefix",
@@ -74,13 +75,14 @@ after an outage, has two times: it was written between them.`,
 		defer debug.SetGCPercent(debug.SetGCPercent(400)) // each request leaves much garbage, and little is kept
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(historyMemory))
 		access.WarnOfPatterns(c.Err, prefixes)
-		q := &historyQuery{keys: keys, prefixes: prefixes, location: from, id: id, since: since.Time, until: until.Time}
+		q := &historyQuery{keys: keys, prefixes: prefixes, location: from, id: id, since: since.Time, until: until.Time, hidesValues: hidesValues}
 		return cluster.ExplainArchive(printChanges(ctx, c, store, q))
 	})
 	cmd.Flags().Var(&prefixes, "prefix", "show all keys with this `prefix`; repeatable")
 	since.Add(cmd.Flags(), "since", "24h")
 	until.Add(cmd.Flags(), "until", "")
 	cmd.Flags().Lookup("until").Usage = "show no changes after this second; a time as for --since"
+	cmd.Flags().BoolVar(&hidesValues, "keys-only", false, "print no values, which can be secrets")
 	cluster.AddClusterID(cmd.Flags(), &id)
 	return cmd
 }
@@ -91,11 +93,29 @@ type historyQuery struct {
 	location       []string // the URL of the archive, if it was typed
 	id             string   // what the IDs of the clusters start with
 	since, until   time.Time
+	hidesValues    bool
+
+	similar string // a key that has changed, and that the selected key may mean
 }
 
 func (q *historyQuery) wants(key string) bool {
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
 	return slices.Contains(q.keys, key) || slices.ContainsFunc(q.prefixes, hasPrefix)
+}
+
+// mostCompared bounds the comparison of two keys, which takes the product of their lengths.
+const mostCompared = 100
+
+// noteOther remembers the first key that differs from the selected key only by a slip, or continues it.
+func (q *historyQuery) noteOther(key string) {
+	if q.similar != "" || len(q.keys) == 0 || key == q.keys[0] {
+		return
+	}
+	typed := q.keys[0]
+	isSlip := len(typed) <= mostCompared && max(len(key)-len(typed), len(typed)-len(key)) <= 1 && cli.IsSlip(typed, key)
+	if isSlip || strings.HasPrefix(key, typed) {
+		q.similar = key
+	}
 }
 
 // printChanges prints the selected changes, and how to undo them.
@@ -127,10 +147,11 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, q
 			fmt.Fprintf(out, "%s UTC  %s\n", ui.UTC(r.Time()), gap)
 		}
 		for _, e := range r.Events {
+			q.noteOther(string(e.GetKv().GetKey()))
 			// After a step of the clock, an earlier time can follow. The undo would include that change.
 			if at := r.Time(); q.wants(string(e.GetKv().GetKey())) && (at.Unix() >= q.since.Unix() || undo.HasBegun()) {
 				undo.Add(r.Revision)
-				printChange(c, &r, e)
+				q.print(c, &r, e)
 			}
 		}
 		return nil
@@ -156,8 +177,10 @@ func printChanges(ctx context.Context, c *command.Call, store *archive.Bucket, q
 		cluster.WarnAboutNewest(ctx, c.Err, store)
 	}
 	switch {
+	case undo.IsEmpty() && q.similar != "":
+		fmt.Fprintf(c.Err, "no changes of that key are archived for that time; did you mean %s, or --prefix?\n", cli.Readable([]byte(q.similar)))
 	case undo.IsEmpty() && q.until.IsZero():
-		fmt.Fprintf(c.Err, "no changes since %s UTC are archived; choose an earlier time with --since\n", ui.UTC(q.since))
+		fmt.Fprintf(c.Err, "no changes since %s UTC are archived; check the spelling, or choose an earlier time with --since\n", ui.UTC(q.since))
 	case undo.IsEmpty():
 		fmt.Fprintf(c.Err, "no changes from %s to %s UTC are archived; check --since and --until\n", ui.UTC(q.since), ui.UTC(q.until))
 	case !c.JSON:
@@ -196,16 +219,19 @@ type archivedChange struct {
 	Revision int64 `json:"revision"`
 	// The key.
 	Key []byte `json:"key"`
-	// The new value. Omitted if it is empty.
+	// The new value. Omitted if it is empty, and with `--keys-only`.
 	Value []byte `json:"value,omitempty"`
 	// True if the key was deleted.
 	Deleted bool `json:"deleted,omitempty"`
 }
 
-func printChange(c *command.Call, r *archive.Revision, e *mvccpb.Event) {
+func (q *historyQuery) print(c *command.Call, r *archive.Revision, e *mvccpb.Event) {
 	change := archivedChange{
 		Time: r.Time(), Revision: r.Revision,
 		Key: e.GetKv().GetKey(), Value: e.GetKv().GetValue(), Deleted: e.GetType() != mvccpb.Event_PUT,
+	}
+	if q.hidesValues {
+		change.Value = nil
 	}
 	when := ui.UTC(change.Time)
 	if r.Earliest().Before(change.Time) {
@@ -213,12 +239,14 @@ func printChange(c *command.Call, r *archive.Revision, e *mvccpb.Event) {
 		when = ui.UTC(change.Earliest) + " to " + when
 	}
 	if c.JSON {
-		_ = json.NewEncoder(c.Out).Encode(change) // a closed output ends the program
+		_ = json.NewEncoder(c.Out).Encode(change) // the call reports a failed write
 		return
 	}
-	what := "deleted"
-	if !change.Deleted {
-		what = "= " + cli.Readable(change.Value)
+	what := "= " + cli.Readable(change.Value)
+	if change.Deleted {
+		what = "deleted"
+	} else if q.hidesValues {
+		what = "written"
 	}
 	fmt.Fprintf(c.Out, "%s UTC  revision %d  %s %s\n", when, r.Revision, cli.Readable(change.Key), what)
 }

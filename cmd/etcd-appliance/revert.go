@@ -19,6 +19,7 @@ import (
 func newRevertCommand() *cobra.Command {
 	var r operation.RevertRequest
 	var at, until ui.PastTime
+	var hidesValues bool
 	cmd := builder.New(&cobra.Command{
 		Use:   "revert [CLUSTER] {--prefix PREFIX | --match PATTERN}... --at TIME [--until TIME] [s3://BUCKET/PREFIX]",
 		Short: "revert keys in a running cluster to a point in time",
@@ -93,7 +94,7 @@ such as --at 10m, starts a new revert.`,
 		if !r.UntilNow {
 			r.Until = until.Time
 		}
-		return revert.Run(ctx, c.Terminal, etcd, store, c.SpoolDir(), r)
+		return revert.Run(ctx, c.Terminal, etcd, store, c.SpoolDir(), r, hidesValues)
 	})
 	flags := cmd.Flags()
 	flags.Var((*ui.Repeated)(&r.Prefixes), "prefix", "revert the keys with this `prefix`; repeatable")
@@ -107,6 +108,7 @@ such as --at 10m, starts a new revert.`,
 	flags.BoolVar(&r.NoDelete, "no-delete", false, "keep keys created after --at")
 	flags.BoolVar(&r.OnlyDeleted, "only-deleted", false, "bring back deleted keys, and change no key that exists")
 	flags.Var((*ui.Revision)(&r.KeepAfter), "keep-after", "undo the changes up to and including this `revision`, and keep later ones; a preview prints the value that applies exactly its plan")
+	flags.BoolVar(&hidesValues, "keys-only", false, "print no values, which can be secrets")
 	flags.BoolVar(&r.Again, "again", false, "start a new revert, instead of resuming an earlier run of the same command")
 	cluster.AddClusterID(flags, &r.Target.Cluster)
 	cli.Public.Set(flags, "at", "until", "revision", "keep-after")

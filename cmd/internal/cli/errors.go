@@ -85,6 +85,9 @@ func Nearest(wrong string, known []string) string {
 	return best
 }
 
+// IsSlip reports whether two texts differ in at most two characters.
+func IsSlip(a, b string) bool { return distance(a, b) <= 2 }
+
 // distance returns the number of insertions, deletions and replacements that change a into b (Levenshtein).
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)

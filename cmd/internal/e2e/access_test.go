@@ -264,8 +264,14 @@ func TestDismiss_LocksOutForGood(t *testing.T) {
 		dash.wantAccess("/shop/key", "read")
 	}
 	s.operate(cli.ExitOK, "late is removed", "restore", "--cluster", "--at", before, "--backup-users", "--dry-run")
-	s.operate(cli.ExitOK, "Access +stays as it is now", "restore", "--cluster", "--at", before, "--yes")
+	s.operate(cli.ExitOK, `Access +stays as it is now.*"changes": true`, "restore", "--cluster", "--at", before, "--yes", "--json")
 	s.awaitOtherCluster()
+	eventually(s.ctx, t, func() error { // the time selects the cluster from before the restore
+		if out, err := s.on(&s.Latest().InService()[0], "revert", "--prefix=/shop/", "--at", before).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
 	isUnchanged()
 
 	s.operate(cli.ExitOK, "", "etcdctl", "--yes", "del", "", "--from-key")

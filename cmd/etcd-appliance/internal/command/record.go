@@ -113,6 +113,9 @@ func (r *record) add(ctx context.Context, code events.Code, line string) error {
 // End returns an error unless an operation that replaces the cluster has had its effect. Its event
 // states the effect on the data.
 func (c *Call) End(o operation.Outcome, err error) error {
+	if o.Changed {
+		c.Stops() // with --yes, an operation asks the terminal nothing
+	}
 	switch {
 	case o.Declined:
 		return ui.ErrCanceled

@@ -50,6 +50,7 @@ func (c *Command) Run(
 	etcd := c.Cluster.Dial(settings)
 	m.Clock, m.Parallel, m.Person = archive.SystemClock{}, clusterview.Parallel, c.Terminal
 	m.Yes, m.Show = c.Terminal.Yes, c.Terminal.ShowLine
+	m.OnConfirmed = func() { c.Terminal.Stops() }
 	ui.WaitsFor(ctx, "the members of the migration")
 	m.Cluster = effects.NewMigration(effects.Options{Etcd: etcd, Now: time.Now, WithTimeout: context.WithTimeout, Parallel: m.Parallel}, endpoints)
 	m.Join, m.Metrics, m.Archived = c.Config.Join, etcd.Web.Metrics, c.Config.Archive != ""

@@ -21,7 +21,7 @@ func (p *person) Progress(step string, done, total int64) { p.progress(step, don
 
 func (p *person) Show(shown *operation.Plan) {
 	p.ShowData(plan.Data{
-		Revision: shown.Revision, Time: shown.Time.UTC(), Source: idOf(shown.From.Cluster), Replaces: idOf(shown.Replaces),
+		Revision: shown.Revision, Time: shown.Time.UTC(), Source: idOf(shown.Source), Replaces: idOf(shown.Replaces),
 		Instance: shown.On.ID, Unreachable: shown.Unknown, NeedsPerson: shown.NeedsPerson,
 	})
 	for _, line := range shown.Lines {

@@ -10,6 +10,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -21,6 +22,8 @@ type printer struct {
 	request     operation.RevertRequest
 	at          string // as it was typed
 	sourceTime  time.Time
+	hidesValues bool
+	changes     []plan.Change // the first ones
 
 	hasKubernetes   bool // the plan brings back one of its objects
 	hasOtherBackups bool // the archive has more than one cluster, as after a restore
@@ -46,9 +49,23 @@ func (p *printer) note(d *archive.Difference) {
 	p.hasKubernetes = p.hasKubernetes || (d.Now == nil && strings.HasPrefix(d.Key, "/registry/"))
 }
 
+// mostListed bounds the keys in the JSON of a plan, which an instance sends beside its text.
+const mostListed = 1000
+
 func (p *printer) Change(d archive.Difference) {
 	p.note(&d)
+	action, mark := plan.Modify, "~"
+	if d.Now == nil {
+		action, mark = plan.Add, "+"
+	} else if d.Then == nil {
+		action, mark = plan.Remove, "-"
+	}
+	if len(p.changes) < mostListed {
+		p.changes = append(p.changes, plan.Change{Action: action, Kind: "key", Name: cli.Escaped(d.Key)})
+	}
 	switch key, then, now := cli.Readable([]byte(d.Key)), d.Then.GetValue(), d.Now.GetValue(); {
+	case p.hidesValues:
+		fmt.Fprintln(p.out, mark, key)
 	case d.Now == nil && d.Leased():
 		fmt.Fprintf(p.out, "+ %s = %s (with its lease)\n", key, cli.Readable(then))
 	case d.Now == nil:
@@ -175,7 +192,7 @@ func (p *printer) explainUnchanged(err error) error {
 	case errors.Is(err, operation.ErrRevertForeign):
 		return cli.WithHint(err, "check --cluster-id, --endpoints and the URL; etcd-appliance snapshot save --at writes all old values to a file")
 	case errors.Is(err, archive.ErrEarlier) && p.hasOtherBackups:
-		return cli.WithHint(err, archive.Remedy(err)+"; for a time before a restore, select the earlier cluster with --cluster-id, which etcd-appliance archive list shows")
+		return cli.WithHint(err, archive.Remedy(err)+"; for a revision before a restore, select the earlier cluster with --cluster-id, which etcd-appliance archive list shows")
 	case errors.Is(err, archive.ErrCompacted):
 		return cli.WithHint(err, "run the command again")
 	}

@@ -15,9 +15,9 @@ import (
 )
 
 // Run previews or applies a revert. It builds the old snapshot in a directory.
-func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Keyspace, store archive.Store, dir string, r operation.RevertRequest) error {
+func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Keyspace, store archive.Store, dir string, r operation.RevertRequest, hidesValues bool) error {
 	r.Target.Live = etcd
-	out := &printer{out: t.Out, errOut: t.Err, request: r, at: r.At}
+	out := &printer{out: t.Out, errOut: t.Err, request: r, at: r.At, hidesValues: hidesValues}
 	oldKeys := func(ctx context.Context, p *archive.Plan, selected func(string) bool, use func(operation.RevertKeys) error) error {
 		return p.BuildTemp(ctx, dir, ui.Progress(ctx), func(path string) error {
 			ui.WaitsFor(ctx, "the cluster's keys")
@@ -33,13 +33,16 @@ func Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Keyspace, store arch
 	result, err := operation.Revert(ctx, operation.RevertPorts{
 		Cluster: etcd, Store: store, Temp: temp, OldKeys: oldKeys, Changes: changes, Parallel: clusterview.Parallel, Output: out,
 	}, r)
-	if errors.Is(err, archive.ErrEarlier) {
+	if errors.Is(err, archive.ErrEarlier) && r.Target.Time.IsZero() { // a time selects its cluster
 		clusters, _ := archive.Clusters(ctx, store) // only the hint depends on it
 		out.hasOtherBackups = len(clusters) > 1
 	}
 	err = out.finish(result, err)
 	if err != nil && t.DryRun {
 		return err
+	}
+	for _, c := range out.changes {
+		t.Does(c.Action, c.Kind, c.Name)
 	}
 	t.ShowData(plan.Data{
 		Revision: result.Source, Time: out.sourceTime.UTC(),
