@@ -40,8 +40,9 @@ If you name a cluster, the command also compares the result with the running
 cluster. With only a URL, it checks the archive alone, such as a replica in
 another region.
 
-It needs disk space for a copy of the database, and changes nothing without
---repair. A cluster made with create runs this check itself every six hours.`,
+It needs disk space for a copy of the database. If the running cluster passes,
+the command stores that result, which status shows within ten minutes. A cluster
+made with create runs this check itself every six hours, with --repair.`,
 		Example: `  etcd-appliance archive verify prod
   etcd-appliance archive verify s3://my-backups/prod`,
 		Args: cluster.CheckURL,
@@ -77,9 +78,19 @@ func (f *verifyFlags) run(ctx context.Context, c *command.Call) error {
 	} else if plan, err := archive.NewPlan(ctx, store, archive.Target{Cluster: f.cluster}); err == nil { // else Verify returns the error
 		c.Note("cluster %s in %s", plan.Folder, cluster.ArchiveURL(store))
 	}
+	began := time.Now()
 	v, err := archive.Verify(ctx, store, f.cluster, c.SpoolDir(), live, ui.Progress(ctx))
+	isOwn := live != nil && f.cluster == "" && len(c.Args) == 0
 	if err != nil {
+		if isOwn && errors.Is(err, archive.ErrDamaged) {
+			c.Note("To repair the archive now, and to show the damage in status, add --repair.")
+		}
 		return verdictOf(ctx, cluster.ExplainArchive(err))
+	}
+	if isOwn && v.Live {
+		if err := v.Record(ctx, began); err != nil {
+			c.Note("warning: status will not show this result: %v", err)
+		}
 	}
 	if !c.JSON {
 		printVerified(c.Out, v)

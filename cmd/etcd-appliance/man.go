@@ -43,7 +43,13 @@ func writeManual(out io.Writer, root *cobra.Command) error {
 Success. For the daemon: it was asked to stop, and etcd has stopped.
 .TP
 .B 1
-The command failed.
+The command failed, or a check has found a problem.
+.TP
+.B 69
+A check could not look, as without credentials.
+.TP
+.B 75
+The status shows a change that goes well, such as an update.
 .TP
 .B 78
 The command line or the configuration is invalid. Retrying does not help.

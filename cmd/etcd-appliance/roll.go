@@ -203,10 +203,15 @@ func (f *rollFlags) check(ctx context.Context, call *command.Call, groups cluste
 	if err != nil {
 		return err
 	}
+	isTagged := false
 	for i := range found {
 		for _, tag := range found[i].Tags {
 			minor, _, _ := states.ParseWanted(aws.ToString(tag.Value))
-			if aws.ToString(tag.Key) != effects.VersionTag || minor == f.to {
+			if aws.ToString(tag.Key) != effects.VersionTag {
+				continue
+			}
+			if minor == f.to {
+				isTagged = true
 				continue
 			}
 			if o.IsTaggedOtherwise = true; f.replace {
@@ -217,6 +222,9 @@ func (f *rollFlags) check(ctx context.Context, call *command.Call, groups cluste
 	}
 	if f.replace { // the new instances may have other servers
 		return groups.CheckReplaces(ctx)
+	}
+	if err := roll.CheckDirection(ctx, o, isTagged); err != nil {
+		return err
 	}
 	return roll.CheckInstalled(ctx, o, func(what string) { call.Show("Unchecked", "%s", what) })
 }

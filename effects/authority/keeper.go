@@ -254,6 +254,9 @@ func Read(file string) (*x509.Certificate, error) {
 // NewPrivateKey creates a private key for a certificate.
 func NewPrivateKey() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
+// ErrNoKey means that the file of a private key is empty, or has other text.
+var ErrNoKey = errors.New("holds no private key")
+
 // PrivateKey returns the private key in a file, which it creates if it does not exist.
 func PrivateKey(file string) (crypto.Signer, error) {
 	text, err := datadir.ReadFile(file)
@@ -273,7 +276,7 @@ func PrivateKey(file string) (crypto.Signer, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, fmt.Errorf("%s holds no private key", file)
+		return nil, fmt.Errorf("%s %w", file, ErrNoKey)
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {

@@ -181,7 +181,9 @@ func (f *Certificate) Write(ctx context.Context, c *config.Config) (*x509.Certif
 func (f *Certificate) obtain(ctx context.Context, c *config.Config, files *clientFiles) (certificate, ca *x509.Certificate, err error) {
 	var private crypto.Signer
 	err = files.key.use(func(path string) error {
-		private, err = authority.PrivateKey(path)
+		if private, err = authority.PrivateKey(path); errors.Is(err, authority.ErrNoKey) {
+			return cli.WithHint(err, "delete "+cli.Quote(f.files().Key)+", and run the command again for a new key")
+		}
 		return err
 	})
 	if err == nil {
@@ -230,15 +232,12 @@ func (f *Certificate) printSettings(ctx context.Context, c *config.Config, out i
 export ETCDCTL_ENDPOINTS=https://%[3]s:%[4]d
 export ETCDCTL_CACERT=%[5]s/ca.pem ETCDCTL_CERT=%[5]s/%[1]s.pem ETCDCTL_KEY=%[5]s/%[1]s.key
 
-# The API server of Kubernetes:
-#   --etcd-servers=https://%[3]s:%[4]d --etcd-cafile=%[5]s/ca.pem
-#   --etcd-certfile=%[5]s/%[1]s.pem --etcd-keyfile=%[5]s/%[1]s.key
-
 # Clients that use HTTP and not gRPC, such as Patroni, APISIX and curl, connect to
 #   %[7]s
 
 # Your own programs need keepalive, or they hang for 15 minutes when an instance dies.
 # Examples for Go, Python and Node: %[6]sclients.md
+# The flags for Kubernetes: %[6]skubernetes.md
 `, f.name(), first, address, c.ClientPort, cli.Quote(dir), docs.Pages, f.Written.HTTPEndpoint)
 	return nil
 }

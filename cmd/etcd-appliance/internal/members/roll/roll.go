@@ -74,6 +74,18 @@ func Changes(ctx context.Context, o *Options, t *ui.Terminal) (bool, error) {
 	return len(now.InService()) == 0 || len(left) > 0 || o.IsTaggedOtherwise, nil
 }
 
+// CheckDirection refuses a minor that all members have left, unless the group is configured for it,
+// as during a downgrade.
+func CheckDirection(ctx context.Context, o *Options, isTagged bool) error {
+	members := o.Look(ctx).InService()
+	hasNotLeft := func(i clusterview.Instance) bool { return !o.To.Less(minorOf(i.Etcd.Version)) }
+	if isTagged || len(members) == 0 || slices.ContainsFunc(members, hasNotLeft) {
+		return nil
+	}
+	return cli.WithHint(fmt.Errorf("all members run etcd %s, and roll cannot take them back to %s", minorOf(members[0].Etcd.Version), o.To),
+		"for a downgrade, see "+docs.Pages+"upgrading.md#going-back")
+}
+
 // Run rolls until every instance runs the wanted minor and the cluster is healthy. It stops when ctx ends, or at the first anomaly, which
 // is the error. The same call continues a stopped roll, because the progress is visible in the cluster itself.
 func Run(ctx context.Context, o Options) error {

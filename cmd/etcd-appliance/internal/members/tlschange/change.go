@@ -51,8 +51,9 @@ type change struct {
 	rollout rollout.Rollout
 	*ui.Terminal
 
-	inspect func(*clusterview.Server) string // says how a member uses TLS
-	shown   map[string]string                // the same, by member
+	inspect  func(*clusterview.Server) string // says how a member uses TLS
+	shown    map[string]string                // the same, by member
+	progress func([]states.Member) string     // follows each line about a member; may be nil
 }
 
 // begin finds the groups. Its client of the members has a certificate from these settings, unless they are nil.
@@ -110,6 +111,9 @@ func (s *change) look(ctx context.Context) ([]states.Member, error) {
 		m := &list.Members[i]
 		if now := list.TLS[m.ID]; now != "" && s.shown[m.Key()] != now {
 			s.shown[m.Key()] = now
+			if s.progress != nil {
+				now += s.progress(list.Members)
+			}
 			fmt.Fprintf(s.Out, "%s  %s: %s\n", time.Now().UTC().Format(time.TimeOnly), m.Key(), now)
 		}
 	}

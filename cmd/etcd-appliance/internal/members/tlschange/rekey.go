@@ -293,6 +293,13 @@ func (r *rekeyer) closeOld(ctx context.Context, members []states.Member) error {
 
 // take takes the steps that an earlier run has not.
 func (r *rekeyer) take(ctx context.Context, members []states.Member, steps []states.Trust) error {
+	r.progress = func(now []states.Member) string {
+		done := 0
+		for i := range now {
+			done += 1 + slices.Index(steps, now[i].Trust)
+		}
+		return fmt.Sprintf(" (%d of %d restarts)", done, len(now)*len(steps))
+	}
 	for i, step := range steps {
 		if allTrust(members, steps[i:]...) {
 			continue
@@ -318,7 +325,7 @@ func (r *rekeyer) showPlan(ctx context.Context, members []states.Member, steps [
 	after := steps[len(steps)-1]
 	r.Sets("ca_key", "trusted", string(members[0].Trust), string(after))
 	if !dropsKey(members, after) {
-		r.Show("Restarts", "%s Clients are not affected.", restarts)
+		r.Show("Restarts", "%s Clients reconnect, and log in again if they use a password.", restarts)
 		return nil
 	}
 	r.Show("Restarts", "%s Clients with certificates from the old key lose access.", restarts)
