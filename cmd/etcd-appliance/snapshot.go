@@ -116,9 +116,10 @@ func newSnapshotRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore [CLUSTER] FILE",
 		Short: "replace the cluster's data with a snapshot file",
-		Long: `Replace all keys, users and roles of the cluster with those of a snapshot file.
-The file can come from snapshot save, etcdctl or a Kubernetes tool, and can be
-packed with gzip, bzip2, xz, zstd, tar or zip. Use - for standard input.
+		Long: `Replace all keys of the cluster with those of a snapshot file. Access stays as
+it is now. The file can come from snapshot save, etcdctl or a Kubernetes tool,
+and can be packed with gzip, bzip2, xz, zstd, tar or zip. Use - for standard
+input.
 
 The command first uploads the file to the archive's bucket. It then checks the
 data, shows what would be lost, and prompts for confirmation. The upload expires
