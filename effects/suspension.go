@@ -11,15 +11,20 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Suspension returns a report if a group has suspended a process that the cluster needs. The others,
+// Suspended returns the processes that a group has suspended, and that the cluster needs. The others,
 // such as AZRebalance, only start changes
 // (https://docs.aws.amazon.com/autoscaling/ec2/userguide/understand-how-suspending-processes-affects-other-processes.html).
-func Suspension(g *asgtypes.AutoScalingGroup) []states.Report {
+func Suspended(g *asgtypes.AutoScalingGroup) []string {
 	needed := []string{"Launch", "Terminate", "HealthCheck", "ReplaceUnhealthy", "InstanceRefresh"}
 	if len(g.TargetGroupARNs)+len(g.LoadBalancerNames) > 0 {
 		needed = append(needed, "AddToLoadBalancer")
 	}
-	names := suspendedOf(g, needed)
+	return suspendedOf(g, needed)
+}
+
+// Suspension returns a report if a group has [Suspended] any process.
+func Suspension(g *asgtypes.AutoScalingGroup) []states.Report {
+	names := Suspended(g)
 	if len(names) == 0 {
 		return nil
 	}

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -22,7 +20,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
-	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -100,6 +97,7 @@ whole cluster, after it has shown which clients would be locked out.`,
 	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate, for clients of etcd's JSON gateway such as Patroni")
 	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also give the user a random password unless it has one; it is printed once")
 	flags.BoolVar(&f.ReplacesPassword, "new-password", false, "like --password, and replace the password that the user has")
+	flags.BoolVar(&f.IsExact, "exact", false, "also take away the IAM roles, the password and the limit that you do not name, as apply does")
 	flags.BytesBase64Var(&f.PublicKey, "public-key", nil, "print a certificate for this key, and write no files")
 	_ = flags.MarkHidden("public-key") // for a command that another machine has sent
 	command.AddQueryFlag(flags)
@@ -113,28 +111,19 @@ whole cluster, after it has shown which clients would be locked out.`,
 	return cmd
 }
 
-// smallestLimit catches a size whose unit is missing.
-const smallestLimit = 16 << 10
-
 func (f *admitFlags) parse(flags *pflag.FlagSet) error {
 	f.GetsPassword = f.GetsPassword || f.ReplacesPassword
 	f.NoUser = f.NoUser || f.GetsPassword
 	f.WantsFiles = flags.Changed("dir")
 	for _, text := range f.roles {
-		role, err := issuer.ParseRole(text)
-		if err != nil {
-			return cli.WithHint(fmt.Errorf("flag --role: %q is not the ARN of an IAM role", text), "use a value such as arn:aws:iam::123456789012:role/app")
-		}
-		if !slices.Contains(f.Roles, role) {
-			f.Roles = append(f.Roles, role)
+		if err := f.AddRole(text); err != nil {
+			return fmt.Errorf("flag --role: %w", err)
 		}
 	}
-	if flags.Changed("max-size") {
-		size, err := humanize.ParseBytes(f.maxSize)
-		if err != nil || (size > 0 && size < smallestLimit) || size > math.MaxInt64 || strings.Contains(f.maxSize, ",") {
-			return cli.WithHint(fmt.Errorf("flag --max-size: %q is not a size of at least 16KiB", f.maxSize), "use a value such as 500MiB or 1.5GiB, or 0 for no limit")
+	if flags.Changed("max-size") || f.IsExact {
+		if err := f.SetMaxSize(cmp.Or(f.maxSize, "0")); err != nil {
+			return fmt.Errorf("flag --max-size: %w", err)
 		}
-		f.MaxSize = new(int64(size))
 	}
 	if flags.Changed("days") {
 		return f.SetDays(f.days)

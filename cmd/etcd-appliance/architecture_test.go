@@ -376,6 +376,7 @@ var layers = [][]string{
 	{"cluster"},
 	{"command"},
 	{"instance", "stack", "members", "data", "access", "diagnose"},
+	{"apply"},
 }
 
 func layerOf(area string) int {

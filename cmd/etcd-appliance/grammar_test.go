@@ -67,7 +67,7 @@ func TestGrammar_AllCommands(t *testing.T) {
 			if own, manual, _ := strings.Cut(help, "Flags for use without --stack"); strings.Contains(own, "\n  --endpoints") || strings.Contains(manual, "\n  --stack") {
 				t.Errorf("the help must list everyday flags first:\n%s", help)
 			}
-			if path == "list" || path == "create" { // they need no existing cluster
+			if path == "list" || path == "create" || path == "apply" { // they need no existing cluster
 				return
 			}
 			line := laptopLine(c)

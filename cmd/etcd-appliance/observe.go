@@ -16,7 +16,7 @@ import (
 
 // newObserveCommand responds to the queries that several commands have.
 func newObserveCommand() *cobra.Command {
-	var record []byte
+	var record, wished []byte
 	var user string
 	cmd := builder.New(&cobra.Command{
 		Use: cluster.Observe, Short: "print the result of a query for another machine", Hidden: true,
@@ -27,10 +27,17 @@ func newObserveCommand() *cobra.Command {
 				return fmt.Errorf("flag --issued: %w", err)
 			}
 		}
-		return relay.Respond(ctx, c.Out, c.Query, c.SurveyQuery(), c.PositionQuery(),
+		var wish access.Wish
+		if wished != nil {
+			if err := json.Unmarshal(wished, &wish); err != nil {
+				return fmt.Errorf("flag --%s: %w", access.WishFlag, err)
+			}
+		}
+		return relay.Respond(ctx, c.Out, c.Query, c.SurveyQuery(), c.PositionQuery(), wish.Query(c.Cluster),
 			access.Recording(&certificate, c.Cluster), access.AdmissionOf(user, c.Cluster))
 	})
 	cmd.Flags().BytesBase64Var(&record, "issued", nil, "the certificate for the query issued, as JSON")
+	cmd.Flags().BytesBase64Var(&wished, access.WishFlag, nil, "the applications for the query applications, as JSON")
 	cmd.Flags().StringVar(&user, "user", "", "the application for the query user")
 	return cmd
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/apply"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
@@ -29,7 +30,7 @@ type settings struct {
 }
 
 func newSettingsCommand() *cobra.Command {
-	var all bool
+	var all, exports bool
 	cmd := builder.New(&cobra.Command{
 		Use:   "settings",
 		Short: "show a cluster's settings",
@@ -37,10 +38,17 @@ func newSettingsCommand() *cobra.Command {
 defaults, the stack's outputs such as the endpoint, and the daemons' environment
 variables.
 
-To change a parameter, run update with --set NAME=VALUE.`,
+To change a parameter, run update with --set NAME=VALUE.
+
+With --export, the command prints the settings and the applications as a file
+for apply.`,
 		Example: `  etcd-appliance settings prod
-  etcd-appliance settings prod --all`,
+  etcd-appliance settings prod --all
+  etcd-appliance settings prod --export > prod.yaml`,
 	}, command.Spec{Needs: command.Stack, Prints: command.Script, Lists: true}, func(ctx context.Context, c *command.Call) error {
+		if exports {
+			return apply.Export(ctx, c, newSession(c))
+		}
 		s, err := readSettings(ctx, c)
 		if err != nil {
 			return err
@@ -51,6 +59,9 @@ To change a parameter, run update with --set NAME=VALUE.`,
 		return s.print(c.Out, all)
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "also show the parameters that have their default")
+	cmd.Flags().BoolVar(&exports, "export", false, "print the cluster's file for apply")
+	cmd.MarkFlagsMutuallyExclusive("export", "all")
+	cmd.MarkFlagsMutuallyExclusive("export", "json")
 	return cmd
 }
 

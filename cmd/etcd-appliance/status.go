@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/lifecycle"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/cloudwatch"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
@@ -103,7 +104,7 @@ func askAlive(ctx context.Context, c *config.Config) error {
 var errNotHealthy = errors.New("the cluster is not healthy")
 
 func showStatus(ctx context.Context, c *command.Call) error {
-	notices := alarmNotices(ctx, c)
+	notices := accountNotices(ctx, c)
 	v, err := c.Survey(ctx)
 	if err != nil {
 		return err
@@ -123,16 +124,22 @@ func showStatus(ctx context.Context, c *command.Call) error {
 	return nil
 }
 
-// alarmNotices reads whom the alarms notify, while the status is read. The function waits for that.
-func alarmNotices(ctx context.Context, c *command.Call) func() []string {
-	notices := sync.OnceValue(func() []string {
+// accountNotices reads whom the alarms notify and which ports are open, while the status is read. The
+// function waits for that.
+func accountNotices(ctx context.Context, c *command.Call) func() []string {
+	notices := sync.OnceValue(func() (list []string) {
 		if c.Stack == nil || c.Stack.Group == "" {
 			return nil
 		}
-		if why := cloudwatch.Unheard(ctx, c.Stack.Group); why != "" {
-			return []string{why}
+		var ports sync.WaitGroup
+		if name := c.Stack.Variables["aws:cloudformation:stack-name"]; name != "" {
+			ports.Go(func() { list = lifecycle.OpenPorts(ctx, name) })
 		}
-		return nil
+		why := cloudwatch.Unheard(ctx, c.Stack.Group)
+		if ports.Wait(); why != "" {
+			list = append(list, why)
+		}
+		return list
 	})
 	go notices()
 	return notices
@@ -158,7 +165,7 @@ func watchStatus(ctx context.Context, c *command.Call) error {
 	}
 	ticks := time.NewTicker(watchStatusEvery)
 	defer ticks.Stop()
-	notices := alarmNotices(ctx, c)
+	notices := accountNotices(ctx, c)
 	for {
 		v, err := c.Survey(ctx)
 		if ctx.Err() != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/apply"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status/monitoring"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/files"
@@ -65,6 +66,7 @@ The manual explains each template:
 		{"key-policy", "KMS key policy for the cluster's CA key", keyPolicyFlags, func() (string, error) { return templates.KeyPolicy(v), nil }},
 		{"systemd", "hardened systemd unit", unitFlags, func() (string, error) { return templates.Unit(v), nil }},
 		{"cloud-init", "user data that installs the daemon and starts it", cloudInitFlags, func() (string, error) { return cloudInit(v) }},
+		{"schema", "JSON schema of a cluster's file, for editors", nil, apply.Schema},
 		{"alerts", "Prometheus alerting rules", nil, func() (string, error) { return string(monitoring.Alerts), nil }},
 		{"grafana", "Grafana dashboard", nil, func() (string, error) { return string(monitoring.Dashboard), nil }},
 	} {

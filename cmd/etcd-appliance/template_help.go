@@ -76,6 +76,12 @@ launch template. To do without one of them, set its flag to none.`,
 		"--cluster-name prod --hosted-zone etcd-prod.internal --source registry.example.org/etcd-appliance:0.1" +
 			" --authority-key alias/etcd-prod --archive s3://my-backups/prod --data-device /dev/sdf",
 	},
+	"schema": {
+		`Print the JSON schema of the file for apply. An editor with the YAML language
+server completes and checks a file that starts with this line:
+  # yaml-language-server: $schema=etcd-appliance.schema.json`,
+		"-o etcd-appliance.schema.json",
+	},
 	"alerts": {
 		`Print Prometheus alerting rules for the daemon's metrics. Each alert links to
 its runbook:

@@ -33,6 +33,9 @@ type commandKey struct{}
 // ForCommand returns a context for the requests of an operator's command. Unlike the daemon, it may be
 // far from the region, and has no next turn in which to try again. askCode prompts for an MFA code.
 func ForCommand(ctx context.Context, askCode func(device string) (string, error)) context.Context {
+	if ctx.Value(commandKey{}) != nil { // a step of another command shares its credentials
+		return ctx
+	}
 	return context.WithValue(ctx, commandKey{}, &command{askCode: askCode})
 }
 

@@ -219,3 +219,15 @@ func (p *Plan) forget(user string) {
 		}
 	}
 }
+
+// ChangesAccess reports whether the plan does more than to give the same permissions through other roles.
+func (p *Plan) ChangesAccess() bool {
+	for user, roles := range p.Before.Users { // in any order: one is enough
+		isSame := slices.EqualFunc(sorted(p.Before.permissionsOf(user)), sorted(p.After.permissionsOf(user)), Permission.equal)
+		if !isSame || slices.Contains(roles, Root) != slices.Contains(p.After.Users[user], Root) {
+			return true
+		}
+	}
+	isOfUser := func(c Change) bool { return c.Op == AddUser || c.Op == DeleteUser || c.Op == ChangePassword }
+	return slices.ContainsFunc(p.changes, isOfUser) || !slices.Equal(p.Before.Records(), p.After.Records())
+}

@@ -174,3 +174,14 @@ func TestRepair_FollowsAChangeOfTheMainUserByHand(t *testing.T) {
 		t.Errorf("the IAM role of a deleted user may %s", got)
 	}
 }
+
+func TestChangesAccess_IgnoresTheNamesOfRoles(t *testing.T) {
+	byHand := &State{Users: map[string][]string{"app": {"readers"}}, Roles: map[string][]Permission{"readers": {ToPrefix("/a/", false)}}}
+	for prefixes, want := range map[string]bool{"/a/r": false, "/a/": true, "/a/r /b/r": true} {
+		plan := byHand.Plan(noon)
+		granting("app", prefixes)(plan)
+		if plan.IsEmpty() || plan.ChangesAccess() != want {
+			t.Errorf("%s: the changes are %v", prefixes, plan.Changes())
+		}
+	}
+}

@@ -19,10 +19,14 @@ import (
 )
 
 // pausing stands in for the program. It reports each command on descriptor 3, and waits for a line
-// on descriptor 4, so that the test can look at the cluster between two commands of the script.
+// on descriptor 4, so that the test can look at the cluster between two commands of the script. It
+// adds [unprinted] to the file.
 const pausing = `#!/bin/bash
 echo "$*" >&3 && read -r <&4
-[ "$1 $2" = "create prod" ] && set -- "$@" %s
+grep -q ^release: prod.yaml || cat >>prod.yaml <<EOF
+release: %s
+env: {ETCD_APPLIANCE_DNS_TTL: 2s, ETCD_APPLIANCE_DNS_PROPAGATION: 0s}
+EOF
 exec %s "$@" 3>&- 4<&-
 `
 
@@ -38,14 +42,23 @@ func TestPipeline(t *testing.T) {
 	u.types(t, "", 1, `"causes".*free plan.*5 vCPUs`, "create prod --yes --json"+unprinted())
 	cloud.SetAccount(localcloud.Account{CPUQuota: 16, LacksLinkedRole: true})
 
+	f := &filed{user: u, log: filepath.Join(t.TempDir(), "job.log")}
 	before := map[string]func(*testing.T){
-		"admit prod":             u.hearsAlarms,
-		"rekey prod --yes":       u.interruptsRekey,
+		"etcdctl prod put":                     u.hearsAlarms,
+		"apply prod.yaml --dry-run":            f.startsWriter,
+		"apply prod.yaml --json":               f.changesByHand,
+		"apply prod.yaml --yes --json --prune": f.isRepaired,
+		"rekey prod --yes": func(t *testing.T) {
+			f.isPruned(t)
+			f.exports(t)
+			f.losesNothing(t)
+			u.interruptsRekey(t)
+		},
 		"cert prod":              u.seesWhoHasNotRenewed,
 		"create staging":         u.addsPassword,
 		"delete staging --purge": u.inspectsCopy,
 	}
-	u.runsScript(t, func(line string) {
+	u.runsScript(t, f.log, func(line string) {
 		for start, check := range before {
 			if strings.HasPrefix(line, start) {
 				check(t)
@@ -68,20 +81,25 @@ func TestPipeline(t *testing.T) {
 }
 
 // runsScript calls before with the arguments of each command.
-func (u user) runsScript(t *testing.T, before func(line string)) {
+func (u user) runsScript(t *testing.T, logFile string, before func(line string)) {
 	script := regexp.MustCompile("(?s)```sh TestPipeline\n(.*?)```").FindStringSubmatch(readPage(t, manual+"scripts.md"))[1]
 	inNetwork, program := u.program[:len(u.program)-1], u.program[len(u.program)-1]
 	bin := t.TempDir()
 	lines, report, reportErr := os.Pipe()
 	waits, proceed, proceedErr := os.Pipe()
-	if err := errors.Join(reportErr, proceedErr, os.WriteFile(filepath.Join(bin, "etcd-appliance"), fmt.Appendf(nil, pausing, unprinted(), program), 0o700)); err != nil {
+	if err := errors.Join(reportErr, proceedErr, os.WriteFile(filepath.Join(bin, "etcd-appliance"), fmt.Appendf(nil, pausing, release, program), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	shell := exec.CommandContext(t.Context(), inNetwork[0], slices.Concat(inNetwork[1:], []string{"bash", "-x", "-c", script})...)
 	shell.Dir = u.dir
 	shell.Env = append(u.command(t.Context()).Env, "PATH="+bin+":"+os.Getenv("PATH"))
 	shell.ExtraFiles = []*os.File{report, waits}
-	shell.Stdout = t.Output()
+	jobLog, err := os.Create(logFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer jobLog.Close()
+	shell.Stdout = io.MultiWriter(t.Output(), jobLog)
 	shell.Stderr = shell.Stdout
 	if err := errors.Join(shell.Start(), report.Close(), waits.Close()); err != nil {
 		t.Fatal(err)

@@ -22,6 +22,8 @@ type changeSet struct {
 	text       string
 	parameters []types.Parameter
 	changes    []types.Change
+	tags       []types.Tag
+	retags     bool
 	wasRead    bool
 	wasTried   bool
 	version    string // of the launch template, to which a rollback returns; empty: it creates one
@@ -48,6 +50,12 @@ func (v *Service) CreateChangeSet(_ context.Context, in *cfn.CreateChangeSetInpu
 		if aws.ToBool(in.UsePreviousTemplate) {
 			c.text = d.text
 		}
+		if c.tags = in.Tags; c.tags == nil { // only an empty list removes them
+			c.tags = d.Tags
+		}
+		c.retags = len(c.tags) != len(d.Tags) || slices.ContainsFunc(c.tags, func(t types.Tag) bool {
+			return !slices.ContainsFunc(d.Tags, func(old types.Tag) bool { return reflect.DeepEqual(t, old) })
+		})
 		given := slices.Clone(in.Parameters)
 		for i, p := range given {
 			if aws.ToBool(p.UsePreviousValue) {
@@ -175,7 +183,7 @@ func (v *Service) DescribeChangeSet(_ context.Context, in *cfn.DescribeChangeSet
 		case !c.wasRead:
 			c.wasRead = true
 			return &cfn.DescribeChangeSetOutput{Status: types.ChangeSetStatusCreateInProgress}, nil
-		case len(c.changes) == 0:
+		case len(c.changes) == 0 && !c.retags:
 			return &cfn.DescribeChangeSetOutput{
 				Status:       types.ChangeSetStatusFailed,
 				StatusReason: aws.String("The submitted information didn't contain changes. Submit different information to create a change set."),

@@ -22,7 +22,8 @@ func (v *Service) ExecuteChangeSet(_ context.Context, in *cfn.ExecuteChangeSetIn
 		c := d.changeSets[*in.ChangeSetName]
 		clear(d.changeSets)
 		before := &Stack{Name: d.engine.Name, aws: v.AWS, template: d.engine.template, parameters: d.engine.parameters, creating: map[string]bool{}}
-		d.lastGood, d.failure = &changeSet{next: before, text: d.text, parameters: d.Parameters}, nil
+		d.lastGood, d.failure = &changeSet{next: before, text: d.text, parameters: d.Parameters, tags: d.Tags}, nil
+		d.Tags = c.tags
 		d.engine.versions = d.versions
 		if d.versions.Reused {
 			d.lastGood.version = d.engine.resources["Group"]["version"]
@@ -117,7 +118,7 @@ func (v *Service) ContinueUpdateRollback(_ context.Context, in *cfn.ContinueUpda
 func (v *Service) rollBack(d *deployment) types.StackStatus {
 	v.mu.Lock()
 	c := d.lastGood
-	d.text, d.Parameters, d.failure = c.text, c.parameters, nil
+	d.text, d.Parameters, d.Tags, d.failure = c.text, c.parameters, c.tags, nil
 	v.mu.Unlock()
 	var err error
 	if c.changes == nil { // else an earlier attempt has already made the template current

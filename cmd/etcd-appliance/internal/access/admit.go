@@ -8,9 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
@@ -30,6 +33,8 @@ type Application struct {
 	Prefixes, ReadPrefixes []string
 	ReadOnly               bool // Prefixes grant no writes either
 	Enforce                bool // the command enables authentication
+	// IsExact says that the application loses the IAM roles, the password and the limit that are not named.
+	IsExact bool
 	// Roles are all IAM roles of the application. Without any, it keeps those that it has.
 	Roles   []issuer.Role
 	MaxSize *int64 // nil: the limit stays; 0: there is none
@@ -60,6 +65,19 @@ func CheckPrefix(prefix string) error {
 	return nil
 }
 
+// smallestLimit catches a size whose unit is missing.
+const smallestLimit = 16 << 10
+
+// SetMaxSize sets the limit to a size such as 500MiB.
+func (a *Application) SetMaxSize(text string) error {
+	size, err := humanize.ParseBytes(text)
+	if err != nil || (size > 0 && size < smallestLimit) || size > math.MaxInt64 || strings.Contains(text, ",") {
+		return cli.WithHint(fmt.Errorf("%q is not a size of at least 16KiB", text), "use a value such as 500MiB or 1.5GiB, or 0 for no limit")
+	}
+	a.MaxSize = new(int64(size))
+	return nil
+}
+
 // WarnOfPatterns prints a warning for each prefix that fails [CheckPrefix].
 func WarnOfPatterns(w io.Writer, prefixes []string) {
 	for _, prefix := range prefixes {
@@ -87,6 +105,9 @@ func (a *Application) Check() error {
 				"give the application its own prefix, such as /"+a.User+"/"))
 		}
 	}
+	if a.IsExact && len(a.permissions()) == 0 {
+		return cli.UsageError(cli.WithHint(fmt.Errorf("%s has no prefix", a.User), "give it one, such as /"+a.User+"/"))
+	}
 	if len(a.Roles) > 0 {
 		return a.checkLife()
 	}
@@ -109,15 +130,20 @@ func (a *Application) observe(ctx context.Context, etcd *cluster.Etcd) (*admitti
 	if err != nil {
 		return nil, err
 	}
-	r := &admitting{Application: a, change: c, before: c.repaired.Application(a.User), hasPassword: states.No}
-	if r.certificates, err = ReadCertificates(ctx, etcd, c.repaired); err != nil {
+	certificates, err := ReadCertificates(ctx, etcd, c.repaired)
+	if err != nil {
 		return nil, err
 	}
+	return a.observeIn(ctx, c, certificates)
+}
+
+func (a *Application) observeIn(ctx context.Context, c *change, certificates []issued.Certificate) (_ *admitting, err error) {
+	r := &admitting{Application: a, change: c, before: c.repaired.Application(a.User), certificates: certificates, hasPassword: states.No}
 	if r.before.Exists {
 		r.hasPassword = states.Unknown
 	}
-	if r.before.Exists && (a.NoUser || len(a.Roles) > 0) {
-		if r.hasPassword, err = etcd.HasPassword(ctx, etcd.Endpoints, r.before.User); err != nil {
+	if r.before.Exists && (a.NoUser || len(a.Roles) > 0 || a.IsExact) {
+		if r.hasPassword, err = c.etcd.HasPassword(ctx, c.etcd.Endpoints, r.before.User); err != nil {
 			return nil, fmt.Errorf("check whether %s has a password: %w", a.User, err)
 		}
 	}
@@ -135,7 +161,7 @@ func (r *admitting) check() error {
 		return cli.WithHint(fmt.Errorf("the user %s has the root role, which cannot be granted to applications", r.User), "choose another name")
 	case !r.before.Exists && len(r.permissions()) == 0:
 		return cli.UsageError(cli.WithHint(fmt.Errorf("the user %s is new, and needs a prefix", r.User), "add --prefix /"+r.User+"/"))
-	case r.NoUser && !r.GetsPassword && isEnforced && r.hasPassword == states.No:
+	case r.NoUser && !r.GetsPassword && isEnforced && (r.hasPassword == states.No || r.IsExact):
 		return cli.WithHint(errors.New("with authentication, a certificate without a user has no access: nothing was changed"), "use --password instead of --no-user")
 	case r.MaxSize != nil && *r.MaxSize > 0 && !isEnforced && !r.Enforce:
 		return cli.WithHint(errors.New("without authentication, no write can be stopped: nothing was changed"), "add --enforce")
@@ -146,11 +172,13 @@ func (r *admitting) check() error {
 // fill adds all changes but the enforcement. Removals of IAM roles come first, because they can replace the user.
 func (r *admitting) fill(plan *grants.Plan) {
 	for _, role := range r.before.IAMRoles {
-		if len(r.Roles) > 0 && !slices.Contains(r.Roles, issuer.Role(role)) {
+		if (len(r.Roles) > 0 || r.IsExact) && !slices.Contains(r.Roles, issuer.Role(role)) {
 			plan.Disallow(role)
 		}
 	}
 	switch {
+	case r.losesPassword() && !plan.Retires(r.User):
+		plan.SetPassword(r.User, "", false)
 	case r.password == "":
 	case r.before.Exists:
 		plan.SetPassword(r.User, r.password, r.hasPassword == states.Yes && !plan.Retires(r.User))
@@ -163,12 +191,38 @@ func (r *admitting) fill(plan *grants.Plan) {
 	if r.MaxSize != nil {
 		plan.SetMaxSize(r.User, *r.MaxSize)
 	}
-	if len(r.Roles) > 0 || (r.Life != 0 && len(r.before.IAMRoles) > 0 && !r.isCertified()) {
-		plan.SetLife(r.User, cmp.Or(r.Life, r.before.Life, roleLife))
+	if life := r.wantedLife(); life != 0 {
+		plan.SetLife(r.User, life)
 	}
 	for _, role := range r.Roles {
 		plan.Allow(string(role), r.User)
 	}
+}
+
+func (r *admitting) losesPassword() bool {
+	return r.IsExact && !r.GetsPassword && r.hasPassword == states.Yes
+}
+
+// wantedLife returns the validity of the IAM roles' certificates; 0 if the record stays.
+func (r *admitting) wantedLife() time.Duration {
+	hadRoles := len(r.before.IAMRoles) > 0
+	switch exact := cmp.Or(r.Life, roleLife); {
+	case r.IsExact && (len(r.Roles) == 0 || (hadRoles && exact == lifeOf(&r.before))):
+		return 0
+	case r.IsExact:
+		return exact
+	case len(r.Roles) > 0 || (r.Life != 0 && hadRoles && !r.isCertified()):
+		return cmp.Or(r.Life, r.before.Life, roleLife)
+	}
+	return 0
+}
+
+// lifeOf returns the validity of the certificates that the IAM roles get; 0 without a role.
+func lifeOf(app *grants.Application) time.Duration {
+	if len(app.IAMRoles) == 0 {
+		return 0
+	}
+	return cmp.Or(app.Life, issuer.Life)
 }
 
 // isCertified reports whether the command signs a certificate. An application that has a way to get
@@ -180,6 +234,8 @@ func (r *admitting) isCertified() bool {
 		return false
 	case r.WantsFiles || r.PublicKey != nil || !r.before.Exists:
 		return true
+	case r.IsExact:
+		return len(r.before.IAMRoles) > 0
 	}
 	return len(r.before.IAMRoles) == 0 && (!hasCertificate || r.Life != 0)
 }
@@ -228,7 +284,7 @@ func (r *admitting) admit(ctx context.Context, out io.Writer) error {
 	r.etcdUser = app.User
 	remark(out, describeResult(&app, after))
 	r.remarkOnSharing(ctx, after, out)
-	if r.GetsPassword && r.password == "" {
+	if r.GetsPassword && r.password == "" && !r.IsExact {
 		remark(out, "Its password is unchanged. To set a new one, add --new-password.")
 	}
 	if r.takesAway(after) {
@@ -302,6 +358,8 @@ func (r *admitting) grant(ctx context.Context) (*grants.State, error) {
 	r.Password = r.password
 	if r.password != "" {
 		r.Journal(r.User + " has a new password")
+	} else if r.losesPassword() {
+		r.Journal(r.User + " has no password any more")
 	}
 	if !r.Enforce || after.IsEnforced {
 		return after, nil

@@ -5,16 +5,30 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issuer"
 )
 
 // roleLife leaves two weeks to repair a renewal after the warning: see [issued.Certificate.Due].
 const roleLife = 30 * 24 * time.Hour
+
+// AddRole adds the IAM role with an ARN.
+func (a *Application) AddRole(text string) error {
+	role, err := issuer.ParseRole(text)
+	if err != nil {
+		return cli.WithHint(fmt.Errorf("%q is not the ARN of an IAM role", text), "use a value such as arn:aws:iam::123456789012:role/app")
+	}
+	if !slices.Contains(a.Roles, role) {
+		a.Roles = append(a.Roles, role)
+	}
+	return nil
+}
 
 // CheckRole returns an error if a stack with these settings cannot admit the application's IAM role.
 func (a *Application) CheckRole(c *config.Config) error {

@@ -54,6 +54,9 @@ func (d *Dismissal) Run(ctx context.Context, t *ui.Terminal, etcd *cluster.Etcd)
 		return nil
 	}
 	d.show(t, a, isPresent, a.Exists || c.Disconnects())
+	if !isPresent && !c.Disconnects() { // the command only observes the lockout again
+		t.Unchanged()
+	}
 	if !t.Confirm(ctx, "Dismiss "+d.User+"?") {
 		return ui.ErrCanceled
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -40,7 +41,10 @@ type Grants struct {
 	IsNew      bool // the user does not exist yet
 	HadRoles   []string
 	HadMaxSize int64
-	Removal    Removal
+	// HadLife and Life are the validity of the certificates of its IAM roles; 0 without a role.
+	HadLife, Life time.Duration
+	LosesPassword bool
+	Removal       Removal
 	// SetsPassword says that the user gets a password, and NeedsNoFiles that it gets no certificate.
 	SetsPassword, NeedsNoFiles bool
 	Overlaps                   []grants.Overlap
@@ -71,15 +75,7 @@ func (a *Application) Query(c *cluster.Cluster) relay.Query[Grants] {
 		if err != nil {
 			return Grants{}, err
 		}
-		state, plan := r.repaired, r.preview(r.fill)
-		after := plan.After.Application(a.User)
-		g := Grants{
-			IsEnforced: state.IsEnforced, User: after.User, Wanted: after.Permissions, Lost: grants.Beyond(r.before.Permissions, after.Permissions),
-			Had: r.before.Permissions, IsNew: !r.before.Exists, HadRoles: r.before.IAMRoles, HadMaxSize: r.before.MaxSize,
-			Removal: removalIn(plan, a.User, r.certificates), SetsPassword: r.password != "", NeedsNoFiles: !r.isCertified(),
-			Overlaps: state.Overlaps(a.User, a.permissions()), IsUnchanged: plan.IsEmpty(),
-		}
-		g.Removal.HasPassword = r.hasPassword == states.Yes && !g.SetsPassword
+		state, g := r.repaired, r.describe(r.preview(r.fill))
 		if ca, err := authority.Read(etcd.Config.TLS.Clients.CA); err == nil && etcd.Config.HasAuthority() {
 			g.CA = ca.Raw
 		}
@@ -88,6 +84,20 @@ func (a *Application) Query(c *cluster.Cluster) relay.Query[Grants] {
 		}
 		return g, a.findLockedOut(ctx, etcd, state, &g)
 	}}
+}
+
+// describe returns what a plan changes for the application.
+func (r *admitting) describe(plan *grants.Plan) Grants {
+	state, after := r.repaired, plan.After.Application(r.User)
+	g := Grants{
+		IsEnforced: state.IsEnforced, User: after.User, Wanted: after.Permissions, Lost: grants.Beyond(r.before.Permissions, after.Permissions),
+		Had: r.before.Permissions, IsNew: !r.before.Exists, HadRoles: r.before.IAMRoles, HadMaxSize: r.before.MaxSize,
+		HadLife: lifeOf(&r.before), Life: lifeOf(&after), Removal: removalIn(plan, r.User, r.certificates),
+		SetsPassword: r.password != "", LosesPassword: r.losesPassword(), NeedsNoFiles: !r.isCertified() || !r.etcd.Config.HasAuthority(),
+		Overlaps: state.Overlaps(r.User, r.permissions()), IsUnchanged: plan.IsEmpty(),
+	}
+	g.Removal.HasPassword = r.hasPassword == states.Yes && !g.SetsPassword && !g.LosesPassword
+	return g
 }
 
 // findLockedOut adds the clients that authentication would lock out.
@@ -230,7 +240,7 @@ func describeKeys(u *enforcedUser) string {
 
 // NeedsConfirmation reports whether the grant takes access away, or reaches another application's keys.
 func (g *Grants) NeedsConfirmation() bool {
-	return len(g.Lost)+len(g.Overlaps)+len(g.Removal.IAMRoles) > 0 || g.Removal.Disconnects || (g.SetsPassword && !g.IsNew)
+	return len(g.Lost)+len(g.Overlaps)+len(g.Removal.IAMRoles) > 0 || g.Removal.Disconnects || (g.SetsPassword && !g.IsNew) || g.LosesPassword
 }
 
 // ShowPlan shows what [Application.Admit] changes for the application itself.
@@ -245,16 +255,28 @@ func (a *Application) ShowPlan(t *ui.Terminal, g *Grants) {
 		t.Show("Shares", "%s overlaps %s of %s", o.Own.Describe(cli.Readable), o.With.Describe(cli.Readable), cli.Escaped(o.Other))
 	}
 	for _, role := range a.Roles {
-		t.Show("Allows", "%s, which then gets certificates for %s", role, a.User)
+		if !slices.Contains(g.HadRoles, string(role)) {
+			t.Show("Allows", "%s, which then gets certificates for %s", role, a.User)
+		}
+	}
+	if g.changesLife() {
+		t.Show("Sets", "the validity of its next certificates to %s", describeLife(g.Life))
+	}
+	if g.LosesPassword {
+		t.Show("Removes", "the password of %s, which then never works again", g.User)
 	}
 	if a.MaxSize != nil && *a.MaxSize != g.HadMaxSize {
 		t.Show("Limits", "the size of its keys to %s", cmp.Or(describeSize(*a.MaxSize), "the cluster's quota"))
 	}
-	if g.SetsPassword {
+	if g.SetsPassword && g.IsNew {
+		t.Show("Sets", "a password for %s", g.User)
+	} else if g.SetsPassword {
 		t.Show("Sets", "a new password for %s; no earlier one works afterwards", g.User)
 	}
 	g.Removal.show(t)
 }
+
+func (g *Grants) changesLife() bool { return g.HadLife != 0 && g.Life != 0 && g.HadLife != g.Life }
 
 // RecordChanges is [Application.ShowPlan] for --json.
 func (a *Application) RecordChanges(t *ui.Terminal, g *Grants) {
@@ -275,6 +297,15 @@ func (a *Application) RecordChanges(t *ui.Terminal, g *Grants) {
 	}
 	if g.SetsPassword && !g.IsNew {
 		t.Does(plan.Modify, "password", g.User)
+	}
+	if a.WritesFiles(g) {
+		t.Does(plan.Add, "certificate", g.User)
+	}
+	if g.LosesPassword {
+		t.Does(plan.Remove, "password", g.User)
+	}
+	if g.changesLife() {
+		t.Sets("valid_for", a.User, describeLife(g.HadLife), describeLife(g.Life))
 	}
 	if a.Enforce && !g.IsEnforced {
 		t.Sets("authentication", "cluster", "off", "on")

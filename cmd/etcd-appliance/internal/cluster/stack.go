@@ -80,7 +80,7 @@ func findStack(ctx context.Context, name string, here *config.Config) (*Stack, e
 		return nil, err
 	}
 	s := &Stack{Name: name, Region: settings.Region, Variables: map[string]string{}}
-	group, err := s.findGroup(ctx)
+	group, err := GroupNamed(ctx, name)
 	if err != nil || group != nil && isHere(group, here) {
 		return nil, err
 	}
@@ -117,21 +117,24 @@ func (s *Stack) Missing() error {
 		"etcd-appliance list shows the clusters; check --region and --profile, or AWS_REGION and AWS_PROFILE")
 }
 
-// findGroup refuses a name that fits two groups, because a command may terminate instances.
-func (s *Stack) findGroup(ctx context.Context) (found *types.AutoScalingGroup, err error) {
+// GroupNamed returns the group that a name means for all commands: the name of a cluster, of its group,
+// or of its stack. It returns nil if there is none. It refuses a name that fits two groups, because a
+// command may terminate instances.
+func GroupNamed(ctx context.Context, name string) (found *types.AutoScalingGroup, err error) {
+	var clients awsclient.Clients
 	for _, in := range []*autoscaling.DescribeAutoScalingGroupsInput{
-		{AutoScalingGroupNames: []string{GroupPrefix + s.Name, s.Name}},
-		{Filters: []types.Filter{{Name: aws.String("tag:aws:cloudformation:stack-name"), Values: []string{s.Name}}}},
+		{AutoScalingGroupNames: []string{GroupPrefix + name, name}},
+		{Filters: []types.Filter{{Name: aws.String("tag:aws:cloudformation:stack-name"), Values: []string{name}}}},
 	} {
-		for pages := autoscaling.NewDescribeAutoScalingGroupsPaginator(&s.clients, in); pages.HasMorePages(); {
+		for pages := autoscaling.NewDescribeAutoScalingGroupsPaginator(&clients, in); pages.HasMorePages(); {
 			page, err := pages.NextPage(ctx)
 			if err != nil {
-				return nil, fmt.Errorf("find the group of %s: %w", s.Name, err)
+				return nil, fmt.Errorf("find the group of %s: %w", name, err)
 			}
 			for i := range page.AutoScalingGroups {
 				g := &page.AutoScalingGroups[i]
 				if found != nil && *found.AutoScalingGroupName != *g.AutoScalingGroupName {
-					return nil, cli.WithHint(fmt.Errorf("%q matches the groups %s and %s", s.Name, *found.AutoScalingGroupName, *g.AutoScalingGroupName),
+					return nil, cli.WithHint(fmt.Errorf("%q matches the groups %s and %s", name, *found.AutoScalingGroupName, *g.AutoScalingGroupName),
 						"specify the name of the group")
 				}
 				found = g

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,7 +46,8 @@ type Call struct {
 	Query string
 
 	spec      Spec
-	record    *record   // nil until its start is recorded
+	record    *record // nil until its start is recorded
+	out       *ui.Output
 	resultOut io.Writer // nil unless the plan or the result is printed as JSON
 }
 
@@ -82,7 +85,7 @@ func (c *Call) start(run Run) error {
 		return err
 	}
 	ctx := signIn(cmd)
-	c.Terminal = &ui.Terminal{In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr(), Identify: c.identifier()}
+	c.Terminal = &ui.Terminal{In: cmd.InOrStdin(), Out: c.out, Err: cmd.ErrOrStderr(), Identify: c.identifier()}
 	finding, stop := ui.Pace(ctx, &ui.Terminal{Err: c.Err}, silence)
 	err := c.find(finding)
 	if stop(); err != nil {
@@ -100,6 +103,11 @@ func (c *Call) start(run Run) error {
 		defer stop()
 	}
 	c.openTerminal()
+	if c.out.Continues = c.spec.Changes != Nothing && !c.DryRun; c.out.Continues {
+		closed := make(chan os.Signal, 1)
+		signal.Notify(closed, syscall.SIGPIPE) // a closed pipe would end the program before its last event
+		defer signal.Stop(closed)
+	}
 	err = c.Conclude(c.dispatch(ctx, run))
 	c.recordEnd(ctx, err)
 	if c.resultOut != nil {
@@ -133,7 +141,7 @@ func (c *Call) openTerminal() {
 	c.JSON = c.Flag("json") == "true"
 	if c.JSON && (c.spec.Changes != Nothing || !c.spec.Lists) {
 		c.JSON = false
-		c.resultOut = c.Command.OutOrStdout()
+		c.resultOut = c.out
 		if c.Flag("yes") == "true" && c.Flag("dry-run") != "true" {
 			c.Out = c.Err // the progress is for whoever reads the job's log
 		} else {

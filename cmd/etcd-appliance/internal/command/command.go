@@ -51,12 +51,12 @@ func (b Builder) New(cmd *cobra.Command, spec Spec, run Run) *cobra.Command {
 	spec.addArgs(cmd)
 	cmd.DisableFlagParsing = spec.PassesOn
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c := &Call{Command: cmd, Args: args, Needs: spec.Prefers, spec: spec}
+		c := &Call{Command: cmd, Args: args, Needs: spec.Prefers, spec: spec, out: &ui.Output{To: cmd.OutOrStdout()}}
 		err := c.start(run)
 		if c.spec.Checks {
 			err = cli.UnlessFound(err)
 		}
-		return c.finish(c.explain(err))
+		return cmp.Or(c.finish(c.explain(err)), c.outputError())
 	}
 	return cmd
 }

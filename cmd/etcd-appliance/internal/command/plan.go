@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -35,6 +36,20 @@ func (c *Call) finish(err error) error {
 	}
 	c.Out = c.resultOut
 	return cmp.Or(err, c.PrintJSON(p))
+}
+
+// outputError returns an error if the output is incomplete, and says whether the command has had its effect.
+func (c *Call) outputError() error {
+	switch err := c.out.Err(); {
+	case err == nil:
+		return nil
+	case c.out.Continues && c.Plan.Changes:
+		return fmt.Errorf("the change is made, but its output is lost: %w", err)
+	case c.spec.Checks:
+		return cli.UnlessFound(fmt.Errorf("the output is incomplete: %w", err))
+	default:
+		return fmt.Errorf("the output is incomplete: %w", err)
+	}
 }
 
 // identifier returns a function that names the cluster of this call, and queries AWS once.

@@ -131,9 +131,12 @@ func (v *Survey) judgeApplications() {
 
 // IsWhole reports whether the cluster itself is healthy, whatever its applications need, and whatever
 // gap its archive has. It is what a change of the cluster requires, and waits for.
-func (v *Survey) IsWhole() bool {
+func (v *Survey) IsWhole() bool { return v.IsWholeDespite() }
+
+// IsWholeDespite is [Survey.IsWhole] for a command that is about to end the reports with these codes.
+func (v *Survey) IsWholeDespite(codes ...states.Code) bool {
 	isOfCluster := func(p problem) bool {
-		return !p.ofApplication && p.Code != states.ArchiveGap && p.Code != states.ApplicationStopped
+		return !p.ofApplication && p.Code != states.ArchiveGap && p.Code != states.ApplicationStopped && !slices.Contains(codes, p.Code)
 	}
 	return v.Healthy || (len(v.found) > 0 && !slices.ContainsFunc(v.found, isOfCluster))
 }

@@ -119,6 +119,9 @@ func IsTerminal(w io.Writer) bool {
 	if p, ok := w.(paced); ok {
 		w = p.to
 	}
+	if o, ok := w.(*Output); ok {
+		w = o.To
+	}
 	file, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd())) && os.Getenv("TERM") != "dumb"
 }

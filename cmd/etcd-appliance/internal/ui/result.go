@@ -35,6 +35,16 @@ func (t *Terminal) addChange(c plan.Change) {
 	}
 }
 
+// ShowDrift adds a drift to the plan.
+func (t *Terminal) ShowDrift(d plan.Drift) {
+	t.Plan.Drift = append(t.Plan.Drift, d)
+	if d.Repairs {
+		t.Show("Repairs", "%s", d.Message)
+	} else {
+		t.Show("Drift", "%s", d.Message)
+	}
+}
+
 // ReplacesInstances records that for --json.
 func (t *Terminal) ReplacesInstances() {
 	t.Plan.ReplacesInstances = true

@@ -118,6 +118,9 @@ func (t *Terminal) Conclude(err error) error {
 		t.send(plan.Record{Unchanged: true})
 	}
 	switch {
+	case run.hasCome && t.DryRun && run.isUnchanged:
+		t.Say("Nothing to change.")
+		return nil
 	case run.hasCome && t.DryRun:
 		if !t.send(plan.Record{Changes: true}) && t.collector == nil {
 			t.Say(plan.DryRunText)

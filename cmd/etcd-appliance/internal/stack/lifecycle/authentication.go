@@ -74,11 +74,13 @@ func (p parameters) access() string {
 // showAccess prints the next steps. It suggests a prefix without a condition only if etcd enforces it.
 func (s *Session) showAccess(k *stack) {
 	p := k.parameters
-	s.Output("endpoint", k.output("Endpoint"))
+	s.outputEndpoints(k)
 	s.say("Clients in %s connect to %s", p.clients(), k.output("Endpoint"))
 	if http := k.output("HttpEndpoint"); http != "" && http != k.output("Endpoint") {
-		s.Output("http_endpoint", http)
 		s.say("Clients that use HTTP and not gRPC connect to %s", http)
+	}
+	if s.isPart {
+		return
 	}
 	prefix := "--prefix /app/ "
 	source, _ := p.source()
@@ -95,6 +97,13 @@ func (s *Session) showAccess(k *stack) {
 	}
 	s.say("To check the cluster:")
 	s.say("  etcd-appliance status")
+}
+
+func (s *Session) outputEndpoints(k *stack) {
+	s.Output("endpoint", k.output("Endpoint"))
+	if http := k.output("HttpEndpoint"); http != "" && http != k.output("Endpoint") {
+		s.Output("http_endpoint", http)
+	}
 }
 
 // checkAuthentication lets the parameter follow the cluster, but not lead it. It also refuses the

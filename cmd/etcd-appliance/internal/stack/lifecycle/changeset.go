@@ -24,11 +24,12 @@ type changeSet struct {
 	isEmpty    bool // it changes nothing, so it cannot be executed
 }
 
-// createChangeSet keeps the stack's template if templateURL is empty.
-func (s *Session) createChangeSet(ctx context.Context, k *stack, templateURL string, p parameters) (*changeSet, error) {
+// createChangeSet keeps the stack's template if templateURL is empty. It always sends the list of
+// tags, because CloudFormation removes the last tag only for an empty list.
+func (s *Session) createChangeSet(ctx context.Context, k *stack, templateURL string, p parameters, tags []types.Tag) (*changeSet, error) {
 	in := &cloudformation.CreateChangeSetInput{
 		StackName: &k.name, ChangeSetName: aws.String(fmt.Sprint("etcd-appliance-", time.Now().UnixNano())), ChangeSetType: types.ChangeSetTypeUpdate,
-		Parameters: p.forAWS(), Tags: k.Tags, Capabilities: []types.Capability{types.CapabilityCapabilityIam},
+		Parameters: p.forAWS(), Tags: append([]types.Tag{}, tags...), Capabilities: []types.Capability{types.CapabilityCapabilityIam},
 	}
 	if slices.Contains(k.Capabilities, types.CapabilityCapabilityNamedIam) { // of an edited template
 		in.Capabilities = k.Capabilities

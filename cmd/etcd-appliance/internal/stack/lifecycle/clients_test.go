@@ -85,7 +85,7 @@ func TestUpdate_ChangesClientsWithoutReplacingInstances(t *testing.T) {
 		sources    []string
 	}{
 		{"--client-security-group=" + app, "Adds +the ingress rule", []string{"10.0.0.0/16", app}},
-		{"--set=ClientCidr=10.0.0.0/8", "Changes +the security group .SecurityGroup.\nReplaces +the ingress rule .Applications.\nInstances", []string{"10.0.0.0/8", app}},
+		{"--set=ClientCidr=10.0.0.0/8", "Changes +the security group .SecurityGroup.\nReplaces +the ingress rule .FirstHttpClients.\nReplaces +the ingress rule .Applications.\nInstances", []string{"10.0.0.0/8", app}},
 		{"--set=ClientCidr=", "10.0.0.0/8 lose access, unless they have the security group " + app, []string{app}},
 		{"--force --client-security-group=" + peered, "locks out clients in " + app, []string{peered}},
 		{"--set=ClientSecurityGroup= --set=ClientCidr=10.1.0.0/16", peered + " lose access", []string{"10.1.0.0/16"}},
@@ -120,7 +120,7 @@ func TestChangeSet_ListsInstancesForNewRangeOnlyWithGetAtt(t *testing.T) {
 			d.expect(d.update(Request{}), "Nothing to change") // waits for the stack
 			instances := d.instances()
 
-			c, err := d.session.createChangeSet(t.Context(), d.stack(), "", p.with("ClientCidr", "10.0.0.0/8"))
+			c, err := d.session.createChangeSet(t.Context(), d.stack(), "", p.with("ClientCidr", "10.0.0.0/8"), nil)
 			d.must(err)
 			_, err = d.session.readChangeSet(t.Context(), c) // as CloudFormation shows it
 			d.must(err)

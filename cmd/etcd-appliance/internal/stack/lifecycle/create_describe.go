@@ -57,12 +57,13 @@ func (c *creation) describePlan() {
 	c.Does(plan.Add, "stack", c.request.Name)
 	for _, name := range p.names() {
 		if p[name] != defaults[name] {
-			c.Sets("parameter", name, "", p[name])
+			c.Sets("parameter", name, "", c.request.shown(name, p[name]))
 		}
 		if p[name] != defaults[name] && !slices.Contains(described, name) {
-			c.Show("Parameter", "%s=%s", name, p[name])
+			c.Show("Parameter", "%s=%s", name, c.request.shown(name, p[name]))
 		}
 	}
+	c.describeTags(nil, c.tags)
 	c.describeData()
 	if c.lacksLinkedRole {
 		c.Show("Creates", "the account's service-linked role %s", linkedRole)

@@ -12,6 +12,7 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
@@ -79,8 +80,8 @@ var notInherited = []string{
 }
 
 func (c *creation) planParameters(ctx context.Context) (err error) {
-	p, name := c.template.defaults(), c.request.Name
-	p[paramStackVersion], p[paramHostedZone], p[paramOnQuorumLoss] = name, "etcd-"+name+".internal", "recover"
+	name := c.request.Name
+	p := c.template.defaultsFor(name)
 	if c.before = c.failed; c.before == nil {
 		if c.before, err = c.predecessor(ctx, name); err != nil {
 			return err
@@ -90,6 +91,10 @@ func (c *creation) planParameters(ctx context.Context) (err error) {
 		if err := c.inherit(ctx, c.before, p); err != nil {
 			return err
 		}
+	}
+	if c.request.IsWhole { // the file replaces the settings of a deleted cluster
+		maps.Copy(p, c.template.resets(p))
+		c.tags = nil
 	}
 	if c.request.From != "" {
 		if err := c.planCopy(ctx, p); err != nil {
@@ -172,19 +177,15 @@ func (c *creation) inherit(ctx context.Context, before *stack, p parameters) (er
 	return nil
 }
 
-func (c *creation) planTags(context.Context) error {
+func (c *creation) planTags(context.Context) (err error) {
 	var own []string
 	for _, name := range []string{paramHostedZoneID, paramArchiveBucket, paramAuthorityKeyArn} {
 		if c.inherited.owns(c.parameters[name]) {
 			own = append(own, idOf(c.parameters[name]))
 		}
 	}
-	for _, text := range c.request.Tags {
-		key, value, _ := strings.Cut(text, "=")
-		if key == "" || value == "" || key == inheritedTag {
-			return cli.UsageError(refuse("use KEY=VALUE, such as team=platform", "flag --tag: %q cannot be set", text))
-		}
-		c.tags = append(slices.DeleteFunc(c.tags, func(t types.Tag) bool { return *t.Key == key }), types.Tag{Key: &key, Value: &value})
+	if c.tags, err = withTags(c.tags, c.request.Tags); err != nil {
+		return err
 	}
 	if len(own) > 0 {
 		c.tags = append(c.tags, types.Tag{Key: aws.String(inheritedTag), Value: aws.String(strings.Join(own, " "))})
@@ -194,9 +195,9 @@ func (c *creation) planTags(context.Context) error {
 
 // checkName refuses a name that resources of another cluster have.
 func (c *creation) checkName(ctx context.Context) error {
-	cluster := c.parameters[paramStackVersion]
-	g, err := c.group(ctx, cluster)
-	switch {
+	name := c.parameters[paramStackVersion]
+	named, err := cluster.GroupNamed(ctx, name)
+	switch g := (*group)(named); {
 	case err != nil:
 		return err
 	case g != nil && c.failed != nil && g.stackName() == c.failed.name:
@@ -206,7 +207,7 @@ func (c *creation) checkName(ctx context.Context) error {
 	case g != nil:
 		return refuse("choose another name", "the group %s exists", g.name())
 	}
-	alias := "alias/etcd-" + cluster
+	alias := "alias/etcd-" + name
 	if c.parameters[paramTLS] == "off" || (c.failed != nil && c.failed.resources["AuthorityAlias"] == alias) {
 		return nil
 	}

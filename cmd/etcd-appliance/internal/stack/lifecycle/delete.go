@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +83,7 @@ func (s *Session) Delete(ctx context.Context, r Deletion) (err error) {
 		return err
 	}
 	d.describePlan()
+	d.describeApplications(ctx)
 	if yes, err := s.approves(ctx, d.stack.parameters, s.ConfirmDeletion, d.stack.name); !yes {
 		return err
 	}
@@ -180,6 +182,29 @@ func (d *deletion) describePlan() {
 	})
 	if d.left.bucket == "" || d.left.owns(d.left.bucket) {
 		d.Show("Loses", "ALL DATA, permanently")
+	}
+}
+
+// describeApplications names the users of the cluster, as far as its last status shows their certificates.
+func (d *deletion) describeApplications(ctx context.Context) {
+	if d.group.isEmpty() || !d.stack.isMonitored() {
+		return
+	}
+	v, err := d.survey(ctx, d.stack)
+	if err != nil {
+		d.Show("Unchecked", "which applications use the cluster: %v", err)
+		return
+	}
+	var names []string
+	for _, c := range v.Applications() {
+		names = append(names, c.User)
+	}
+	text := list(slices.Compact(slices.Sorted(slices.Values(names))))
+	if len(names) == status.MostIssued {
+		text += ", and perhaps more"
+	}
+	if text != "" {
+		d.Show("Stops", "serving the applications %s", text)
 	}
 }
 

@@ -34,7 +34,6 @@ func (r *Request) AddCreateFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&r.From, "from", "", "copy the keys and the settings of this `cluster`, without its users")
 	cli.Selects.Set(flags, "from")
 	cli.Public.Set(flags, "from")
-	flags.StringArrayVar(&r.Tags, "tag", nil, "stack tag, as `KEY=VALUE`; repeatable")
 }
 
 // AddUpdateFlags adds the flags of update.
@@ -56,31 +55,35 @@ func (r *Request) addFlags(flags *pflag.FlagSet, release string) {
 	flags.StringVar(&r.Image, "image", "", "`AMI` ID, or latest for the newest Amazon Linux")
 	flags.StringVar(&r.Release, "release", "", "`file`, https:// or s3:// URL of a release "+release)
 	flags.StringArrayVar(&r.Set, "set", nil, "any stack parameter, as `NAME=VALUE`; repeatable")
+	flags.StringArrayVar(&r.Tags, "tag", nil, "stack tag, as `KEY=VALUE`; an empty value removes it; repeatable")
+	cli.Selects.Set(flags, "tag")
 	flags.BoolVar(&r.Force, "force", false, "continue even if a check of the settings or of the cluster's health fails")
 }
 
 // WithParameters adds the parameters that have dedicated flags, once those are parsed.
 func (r *Request) WithParameters(flags *pflag.FlagSet) *Request {
-	isSeparator := func(r rune) bool { return r == ',' || unicode.IsSpace(r) }
 	for _, p := range parameterFlags {
-		if !flags.Changed(p.flag) {
-			continue
+		if flags.Changed(p.flag) {
+			r.Set = append(r.Set, p.parameter+"="+tidy(p.parameter, flags.Lookup(p.flag).Value.String()))
 		}
-		value := strings.TrimSpace(flags.Lookup(p.flag).Value.String())
-		if p.parameter == paramSubnets {
-			value = strings.Join(strings.FieldsFunc(value, isSeparator), ",")
-		}
-		if one, err := mail.ParseAddress(value); p.parameter == paramAlarmEmail && err == nil { // as copied from a mail program
-			value = one.Address
-		}
-		r.Set = append(r.Set, p.parameter+"="+value)
 	}
 	return r
 }
 
+// tidy returns the value of a flag as its parameter takes it.
+func tidy(parameter, value string) string {
+	if parameter == paramSubnets {
+		return strings.Join(strings.FieldsFunc(value, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }), ",")
+	}
+	if one, err := mail.ParseAddress(value); parameter == paramAlarmEmail && err == nil { // as copied from a mail program
+		return one.Address
+	}
+	return strings.TrimSpace(value)
+}
+
 // isEmpty reports whether the request changes nothing.
 func (r *Request) isEmpty() bool {
-	return len(r.Set)+len(r.Env)+len(r.EtcdArgs) == 0 && r.Release == "" && r.Image == ""
+	return len(r.Set)+len(r.Env)+len(r.EtcdArgs)+len(r.Tags) == 0 && r.Release == "" && r.Image == ""
 }
 
 // PublicWords returns the flags that an event may contain, although they can have any text. It omits
@@ -88,7 +91,7 @@ func (r *Request) isEmpty() bool {
 func (r *Request) PublicWords() (words []string) {
 	add := func(flag, text string) {
 		text = strings.ReplaceAll(text, `"`, "") // the event log would redact the JSON between them
-		words = append(words, "--"+flag, cli.Quote(secretInURL.ReplaceAllString(text, "${1}${3}...${2}")))
+		words = append(words, "--"+flag, cli.Quote(withoutSecretURLs(text)))
 	}
 	for _, text := range r.EtcdArgs {
 		add("etcd-arg", withoutSecretFlags(text))
@@ -98,11 +101,7 @@ func (r *Request) PublicWords() (words []string) {
 	}
 	for _, text := range r.Set {
 		if settings, ok := strings.CutPrefix(text, paramSettings+"="); ok {
-			var lines []string
-			for line := range strings.SplitSeq(settings, ";") {
-				lines = append(lines, publicVariable(line))
-			}
-			text = paramSettings + "=" + strings.Join(lines, ";")
+			text = paramSettings + "=" + publicSettings(settings)
 		}
 		add("set", text)
 	}
@@ -121,6 +120,29 @@ var (
 )
 
 func withoutSecretFlags(text string) string { return secretFlag.ReplaceAllString(text, "${1}...") }
+
+func withoutSecretURLs(text string) string {
+	return secretInURL.ReplaceAllString(text, "${1}${3}...${2}")
+}
+
+func publicSettings(settings string) string {
+	var lines []string
+	for line := range strings.SplitSeq(settings, ";") {
+		lines = append(lines, publicVariable(line))
+	}
+	return strings.Join(lines, ";")
+}
+
+// shown returns a parameter's value for a plan. The plan of a file goes to a pipeline's log.
+func (r *Request) shown(name, value string) string {
+	switch {
+	case !r.IsWhole:
+		return value
+	case name == paramSettings:
+		value = publicSettings(value)
+	}
+	return withoutSecretURLs(value)
+}
 
 func publicVariable(text string) string {
 	if name, value, _ := strings.Cut(text, "="); value != "" && config.SettingOf(name) == nil {

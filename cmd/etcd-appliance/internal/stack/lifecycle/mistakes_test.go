@@ -31,6 +31,7 @@ var mistakes = []struct {
 }{
 	{"--stack=prdo", refused, "no stack or cluster is named"},
 	{"--email=you.example.org", refused, "AlarmEmail cannot be"},
+	{"--tag=team", refused, "use KEY=VALUE"},
 	{"--instances=4", refused, "use one of 1, 3, 5"},
 	{"--instances=1", refused, "too few for a quorum of the current 3"},
 	{"--instance-type=m6i.larg", refused, "m6i.larg"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
 )
@@ -30,6 +32,8 @@ type Request struct {
 	Image    string   // an AMI, or latest
 	Force    bool     // the objections of checks are only warnings
 	Cancel   bool     // roll the update back that is in progress
+	// IsWhole says that the request is a cluster's file: what it does not name returns to its default.
+	IsWhole bool
 
 	From string    // the cluster of which create makes a copy
 	At   time.Time // of the copy's data; zero for the newest
@@ -45,9 +49,12 @@ type parameters map[string]string
 
 func (p parameters) names() []string { return slices.Sorted(maps.Keys(p)) }
 
+// hidden is how CloudFormation shows a parameter with NoEcho, which an edited template can have.
+const hidden = "****"
+
 func (p parameters) forAWS() (list []types.Parameter) {
 	for _, name := range p.names() {
-		if p[name] == "****" { // how CloudFormation shows a parameter with NoEcho, which an edited template can have
+		if p[name] == hidden {
 			list = append(list, types.Parameter{ParameterKey: &name, UsePreviousValue: aws.Bool(true)})
 		} else {
 			list = append(list, types.Parameter{ParameterKey: &name, ParameterValue: aws.String(p[name])})
@@ -92,6 +99,12 @@ func parseTemplate(text string) (*template, error) {
 	return t, nil
 }
 
+// ownTemplate returns the template of this program. Its callers must not change it.
+var ownTemplate = sync.OnceValue(func() *template {
+	t, _ := parseTemplate(templates.CloudFormation()) // every test of create parses it
+	return t
+})
+
 func (t *template) has(name string) bool {
 	_, ok := t.Parameters[name]
 	return ok
@@ -102,6 +115,13 @@ func (t *template) defaults() parameters {
 	for name, declared := range t.Parameters {
 		p[name] = declared.Default
 	}
+	return p
+}
+
+// defaultsFor returns the parameters that create starts with.
+func (t *template) defaultsFor(name string) parameters {
+	p := t.defaults()
+	p[paramStackVersion], p[paramHostedZone], p[paramOnQuorumLoss] = name, "etcd-"+name+".internal", "recover"
 	return p
 }
 

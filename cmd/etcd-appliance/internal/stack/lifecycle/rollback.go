@@ -206,7 +206,7 @@ func (u *update) undo(ctx context.Context, k *stack, cause error) error {
 	earlier := u.stack.parameters.with(paramAMI, k.parameters[paramAMI]).with(paramRootDevice, k.parameters[paramRootDevice])
 	back := &update{Session: u.Session, stack: k, parameters: earlier}
 	var err error
-	if back.changes, err = u.createChangeSet(ctx, k, "", back.parameters); err == nil {
+	if back.changes, err = u.createChangeSet(ctx, k, "", back.parameters, u.stack.Tags); err == nil {
 		_, err = back.execute(ctx)
 	}
 	if err != nil {

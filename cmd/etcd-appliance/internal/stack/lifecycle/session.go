@@ -34,6 +34,7 @@ type Session struct {
 	// once that group is deleted.
 	Record func(ctx context.Context, logGroup string)
 
+	isPart bool // of apply, which says what is next
 	aws    aws.Config
 	caller arn.ARN
 	pause  time.Duration // between two polls

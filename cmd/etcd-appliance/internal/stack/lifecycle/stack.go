@@ -85,25 +85,33 @@ var errNoResult = errors.New("AWS has responded without a result")
 // ErrNoStack means that another tool has created a group.
 var ErrNoStack = errors.New("belongs to no CloudFormation stack")
 
-// find returns the stack of a name, or else of the cluster or group of that name, as --stack does
-// for other commands. It returns nil if there is none.
+// find returns the stack of the group that a name means. A stack whose group does not exist has only
+// its own name. It returns nil if there is none.
 func (s *Session) find(ctx context.Context, name string) (*stack, error) {
 	found, err := s.describe(ctx, name)
-	if found == nil && err == nil {
-		var g *group
-		if g, err = s.group(ctx, strings.TrimPrefix(name, cluster.GroupPrefix)); g != nil {
-			owner := g.stackName()
-			if owner == "" {
-				return nil, refuse("change it with the tool that has created it, such as Terraform", "the group %s %w", g.name(), ErrNoStack)
-			}
-			found, err = s.describe(ctx, owner)
-		}
+	if err != nil {
+		return nil, err
+	}
+	named, err := cluster.GroupNamed(ctx, name)
+	switch g := (*group)(named); {
+	case err != nil:
+		return nil, err
+	case g == nil || g.stackName() == name:
+	case found != nil && found.isCluster():
+		return nil, refuse("specify the name of the group; to delete a failed stack, run aws cloudformation delete-stack",
+			"%q matches a stack, and the group %s, which is not from that stack", name, g.name())
+	case g.stackName() == "":
+		return nil, refuse("change it with the tool that has created it, such as Terraform", "the group %s %w", g.name(), ErrNoStack)
+	default:
+		found, err = s.describe(ctx, g.stackName())
 	}
 	if found != nil && !found.isCluster() {
-		return nil, refuse("check the name, or use the tool that has created the stack", "the stack %s is not from the template of etcd-appliance", found.name)
+		return nil, refuse("check the name, or use the tool that has created the stack", "the stack %s %w", found.name, errOtherTemplate)
 	}
 	return found, err
 }
+
+var errOtherTemplate = errors.New("is not from the template of etcd-appliance")
 
 // predecessor returns the last deleted cluster of a name, or nil. CloudFormation lists it for 90 days.
 func (s *Session) predecessor(ctx context.Context, name string) (*stack, error) {

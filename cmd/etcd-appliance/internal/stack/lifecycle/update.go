@@ -19,6 +19,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/stack/templates"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/effects"
@@ -34,9 +35,14 @@ type update struct {
 	template   *template
 	asked      parameters
 	parameters parameters
-	software   *software // nil: the release stays
-	inS3       uploadedTemplate
-	changes    *changeSet
+	tags       []types.Tag
+	// rolledTo is an asked version that roll has installed already. Recording it would replace the instances.
+	rolledTo string
+	upgrade  string // the version of a file, if roll must install it
+	drift    []drift
+	software *software // nil: the release stays
+	inS3     uploadedTemplate
+	changes  *changeSet
 
 	seen         *status.Survey // before the update; nil because of unseen
 	unseen       error
@@ -55,11 +61,16 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 	if r.Cancel {
 		return s.cancelUpdate(ctx, r.Name)
 	}
+	return (&update{Session: s, request: r, findings: findings{force: r.Force}}).run(ctx)
+}
+
+func (u *update) run(ctx context.Context) error {
+	s, r := u.Session, u.request
 	k, hasWaited, err := s.settled(ctx, r)
 	if err != nil {
 		return err
 	}
-	u := &update{Session: s, request: r, stack: k, findings: findings{force: r.Force}}
+	u.stack = k
 	defer func() {
 		u.software.close()
 		s.discard(ctx, u.changes)
@@ -69,8 +80,8 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 		return err
 	}
 	for _, step := range []func(context.Context) error{
-		u.planTemplate, u.planParameters, u.checkJoin, u.checkSize, u.planSoftware, u.planRootDevice,
-		u.observe, u.planEmptyStart, u.checkAuthentication, u.checkVersion, u.checkSettings, u.checkSpace, u.checkSpeed, u.checkBin,
+		u.planTemplate, u.planParameters, u.planTags, u.checkJoin, u.checkSize, u.planSoftware, u.planRootDevice,
+		u.observe, u.planDrift, u.planUpgrade, u.planEmptyStart, u.checkAuthentication, u.checkVersion, u.checkSettings, u.checkSpace, u.checkSpeed, u.checkBin,
 		u.checkClients, u.warnOfLostClients, u.checkPorts, u.checkKey,
 		u.planChanges, u.checkReadable, u.checkChanges, u.checkRenewals, u.checkHealth, u.checkLosses,
 	} {
@@ -82,10 +93,14 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 			return err
 		}
 	}
+	if r.IsWhole {
+		return u.applyWhole(ctx)
+	}
 	if !u.changesStack() && !u.dropsTag() {
 		return u.endUnchanged(ctx, hasWaited)
 	}
 	u.describePlan()
+	u.describeDrift()
 	s.showFindings(&u.findings)
 	if !r.isConfirmed {
 		if yes, err := s.approves(ctx, k.parameters, s.Confirm, "Update "+k.name+"?"); !yes {
@@ -99,6 +114,7 @@ func (s *Session) Update(ctx context.Context, r *Request) error {
 // before it had seen the cluster.
 func (u *update) endUnchanged(ctx context.Context, hasWaited bool) error {
 	u.describeCapacity()
+	u.describeDrift()
 	u.say("Nothing to change in %s.", u.stack.name)
 	mayResume := u.stack.StackStatus == types.StackStatusUpdateComplete && (hasWaited || !u.request.isEmpty())
 	if !mayResume || u.DryRun || u.seen == nil {
@@ -182,11 +198,20 @@ func (u *update) planTemplate(ctx context.Context) error {
 // fixed are the parameters that say where the data is.
 var fixed = []string{paramStackVersion, paramHostedZone, paramHostedZoneID, paramVpcID, paramArchiveBucket, paramActiveRegions}
 
-func (u *update) planParameters(context.Context) (err error) {
+func (u *update) planParameters(ctx context.Context) (err error) {
 	before, p := u.stack.parameters, u.template.defaults()
 	maps.Copy(p, before)
-	if u.asked, err = u.request.asked(u.template, p); err != nil {
+	if u.request.IsWhole {
+		err = u.askWhole(ctx, p)
+	} else {
+		u.asked, err = u.request.asked(u.template, p)
+	}
+	if err != nil {
 		return err
+	}
+	if version := u.asked[paramEtcdVersion]; version == u.group.tag(effects.VersionTag) && version != before[paramEtcdVersion] {
+		u.rolledTo = version
+		delete(u.asked, paramEtcdVersion)
 	}
 	p[paramAMI] = imageOf(u.stack.Parameters) // every update reads ImageId's parameter again
 	if u.takesNewImage() {
@@ -255,7 +280,7 @@ func (u *update) planSoftware(ctx context.Context) error {
 	if u.request.Release == "" {
 		return nil
 	}
-	u.software, err = u.openSoftware(ctx, u.request.Release, &t, p[paramEtcdVersion])
+	u.software, err = u.openSoftware(ctx, u.request.Release, &t, cmp.Or(u.upgrade, u.rolledTo, p[paramEtcdVersion]))
 	return err
 }
 
@@ -266,7 +291,10 @@ func (u *update) planChanges(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if u.template.isStored && !u.takesNewImage() && len(u.differences()) == 0 {
+	if u.rolledTo != "" && u.changed(paramSource) { // the instances are replaced anyway
+		u.asked[paramEtcdVersion], u.parameters[paramEtcdVersion] = u.rolledTo, u.rolledTo
+	}
+	if u.template.isStored && !u.takesNewImage() && len(u.differences()) == 0 && !u.changesTags() {
 		return nil
 	}
 	if !u.template.isStored {
@@ -274,7 +302,7 @@ func (u *update) planChanges(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if u.changes, err = u.createChangeSet(ctx, u.stack, u.inS3.url, u.parameters); err != nil {
+	if u.changes, err = u.createChangeSet(ctx, u.stack, u.inS3.url, u.parameters, u.tags); err != nil {
 		return err
 	}
 	if lines := u.differences(); u.changes.isEmpty && len(lines) > 0 {
@@ -291,7 +319,7 @@ func (u *update) replacesInstances() bool {
 // changesStack reports whether there is a change set to execute. One without resources can still
 // store a parameter or a template.
 func (u *update) changesStack() bool {
-	return u.changes != nil && !u.changes.isEmpty && (len(u.changes.resources)+len(u.differences()) > 0 || !u.template.isStored)
+	return u.changes != nil && !u.changes.isEmpty && (len(u.changes.resources)+len(u.differences()) > 0 || !u.template.isStored || u.changesTags())
 }
 
 func (u *update) checkChanges(ctx context.Context) error {
@@ -311,13 +339,19 @@ func (u *update) dropsTag() bool {
 
 func (u *update) describePlan() {
 	u.showAccount()
-	for _, line := range u.differences() {
-		u.Show("Sets", "%s", line)
-	}
 	shown := u.shownParameters()
 	for _, name := range shown.names() {
-		u.Sets("parameter", name, u.stack.parameters[name], shown[name])
+		if u.stack.parameters[name] == shown[name] {
+			continue
+		}
+		from, to := u.request.shown(name, u.stack.parameters[name]), u.request.shown(name, shown[name])
+		u.Show("Sets", "%s from %s to %s", name, cmp.Or(from, `""`), cmp.Or(to, `""`))
+		u.Sets("parameter", name, from, to)
+		if from == to { // only a hidden part differs
+			u.Does(plan.Modify, "parameter", name)
+		}
 	}
+	u.describeTags(u.stack.Tags, u.tags)
 	if u.changed(paramSessionManager) && u.parameters[paramSessionManager] == "on" {
 		u.Show("Note", "Session Manager can take 30 minutes to work, because its agent sleeps after it was denied access")
 	}
@@ -327,7 +361,7 @@ func (u *update) describePlan() {
 	}
 	if tag := u.group.tag(effects.VersionTag); u.dropsTag() {
 		u.Show("Removes", "the group's tag %s=%s, which overrides EtcdVersion", effects.VersionTag, tag)
-	} else if tag != "" && tag != u.parameters[paramEtcdVersion] {
+	} else if tag != "" && tag != u.parameters[paramEtcdVersion] && !u.request.IsWhole {
 		u.Show("Note", "etcd stays at %s, because the group's tag %s overrides EtcdVersion", tag, effects.VersionTag)
 	}
 	if !u.changesStack() {

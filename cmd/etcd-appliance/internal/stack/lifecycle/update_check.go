@@ -64,7 +64,7 @@ func (u *update) versions() (running states.MinorVersion, target string) {
 			running = minor
 		}
 	}
-	return running, cmp.Or(u.asked[paramEtcdVersion], tag, u.parameters[paramEtcdVersion])
+	return running, cmp.Or(u.upgrade, u.asked[paramEtcdVersion], tag, u.parameters[paramEtcdVersion])
 }
 
 // installed returns the versions of etcd that new instances will have; nil if they are unknown.
@@ -79,12 +79,13 @@ func (u *update) installed() []string {
 }
 
 func (u *update) checkVersion(context.Context) error {
-	if u.asked[paramEtcdVersion] == "" && u.software == nil && !u.changed(paramSource) {
+	isAsked := u.asked[paramEtcdVersion]+u.upgrade != ""
+	if !isAsked && u.software == nil && !u.changed(paramSource) {
 		return nil
 	}
 	running, target := u.versions()
 	minor, _, _ := states.ParseWanted(target)
-	if u.asked[paramEtcdVersion] == "" { // a patch that is stored does not hold a new release back
+	if !isAsked { // a patch that is stored does not hold a new release back
 		target = minor.String()
 	}
 	if err := u.checkInstalled(target, u.installed()); err != nil || minor == running {
@@ -93,7 +94,7 @@ func (u *update) checkVersion(context.Context) error {
 	switch {
 	case minor.Less(running):
 		return u.object("for a downgrade, see "+docs.Pages+"upgrading.md#going-back", "the cluster runs etcd %s, and an update cannot take it back to %s", running, minor)
-	case minor != running.Next():
+	case minor != running.Next() && u.upgrade == "": // roll takes several steps
 		return u.object("use --etcd-version "+running.Next().String()+" first", "etcd %s is more than one upgrade step from %s, which the cluster runs", minor, running)
 	}
 	return u.checkInstalled(running.String(), u.installed()) // a new member joins with the cluster's version
@@ -101,7 +102,7 @@ func (u *update) checkVersion(context.Context) error {
 
 // checkSettings objects only to what changes, so that a setting of the stack blocks no other update.
 func (u *update) checkSettings(ctx context.Context) error {
-	if !u.changed(paramSettings, paramEtcdVersion) {
+	if !u.changed(paramSettings, paramEtcdVersion) && u.upgrade == "" {
 		return u.checkKeptArgs()
 	}
 	if err := u.checkVariables(ctx, &u.findings, u.stack.parameters[paramSettings], u.parameters, !u.group.isEmpty()); err != nil {
@@ -111,7 +112,7 @@ func (u *update) checkSettings(ctx context.Context) error {
 		u.skip("whether the release on the instances accepts the settings: they were checked with etcd-appliance %s", u.Version)
 	}
 	oldArgs, oldIgnored := etcdArgsOf(u.stack.parameters[paramSettings])
-	if args, ignored := etcdArgsOf(u.parameters[paramSettings]); slices.Equal(args, oldArgs) && slices.Equal(ignored, oldIgnored) && !u.changed(paramEtcdVersion) {
+	if args, ignored := etcdArgsOf(u.parameters[paramSettings]); slices.Equal(args, oldArgs) && slices.Equal(ignored, oldIgnored) && !u.changed(paramEtcdVersion) && u.upgrade == "" {
 		return u.checkKeptArgs()
 	}
 	running, target := u.versions()
@@ -216,7 +217,7 @@ func (u *update) checkHealth(ctx context.Context) error {
 	if !u.replacesInstances() || u.group.isEmpty() {
 		return nil
 	}
-	if err := cluster.CheckReplaces((*astypes.AutoScalingGroup)(u.group), "InstanceRefresh"); err != nil {
+	if err := cluster.CheckReplaces((*astypes.AutoScalingGroup)(u.group), "InstanceRefresh"); err != nil && !u.repairs(driftProcess) {
 		return refuse(cli.HintOf(err), "%w", err)
 	}
 	if u.seen == nil {
@@ -224,14 +225,14 @@ func (u *update) checkHealth(ctx context.Context) error {
 		return nil
 	}
 	if err := u.observeWhile(ctx, 150*u.pause, func() error {
-		if !u.seen.IsWhole() && u.seen.IsWorking() && !u.force {
+		if !u.isWhole(u.seen) && u.seen.IsWorking() && !u.force {
 			return errors.New(u.seen.Change.Progress)
 		}
 		return nil
 	}); err != nil {
 		return err
 	}
-	if !u.seen.IsWhole() && !u.makesRoom() {
+	if !u.isWhole(u.seen) && !u.makesRoom() {
 		return u.object("see etcd-appliance status, and repair the cluster first",
 			"this replaces the instances of a cluster that is not healthy: %s", list(u.seen.Problems))
 	}

@@ -52,7 +52,7 @@ func (u *update) checkScaleIn(ctx context.Context, from int) error {
 	if err != nil {
 		return fmt.Errorf("read whether %s is healthy enough to shrink: %w", u.stack.name, err)
 	}
-	if !v.IsWhole() {
+	if !u.isWhole(v) {
 		return refuse("see etcd-appliance status", "only a healthy cluster can shrink safely: %s", list(v.Problems))
 	}
 	return nil
@@ -79,7 +79,7 @@ func (u *update) resetsCapacity() bool {
 func (u *update) describeCapacity() {
 	desired, differs := u.scaledCapacity()
 	switch to := u.parameters.size(); {
-	case !differs || desired == to:
+	case !differs || desired == to || u.repairs(driftSize):
 	case u.resetsCapacity():
 		u.Show("Sets", "the group's desired capacity from %d to %d, which undoes a change outside the stack", desired, to)
 	default:

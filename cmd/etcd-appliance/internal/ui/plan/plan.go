@@ -25,6 +25,8 @@ type Plan struct {
 	Changes bool `json:"changes"`
 	// What it changes.
 	Diff []Change `json:"diff"`
+	// What `apply` and `update` have found changed outside the stack or the file.
+	Drift []Drift `json:"drift,omitempty"`
 	// Whether it replaces instances, or may.
 	ReplacesInstances bool `json:"replaces_instances"`
 	// What a script may need next, such as `endpoint` or `cert_file`, by name.
@@ -40,8 +42,9 @@ type Plan struct {
 type Change struct {
 	// `add`, `modify`, `replace` or `remove`.
 	Action Action `json:"action"`
-	// What it is: `stack`, `parameter`, `resource`, `instance`, `version`, `encryption`, `ca_key`, `user`, `grant`,
-	// `iam_role`, `authentication`, `lock` or `kept_data`.
+	// What it is: `stack`, `parameter`, `tag`, `resource`, `instance`, `version`, `encryption`, `ca_key`, `user`, `grant`,
+	// `iam_role`, `password`, `certificate`, `max_size`, `valid_for`, `authentication`, `key`, `lock` or `kept_data`, or the
+	// kind of a drift. A revert lists its first 1,000 keys.
 	Kind string `json:"kind"`
 	// Its name, such as that of the parameter, or the prefix of a grant.
 	Name string `json:"name"`
@@ -49,6 +52,20 @@ type Change struct {
 	From string `json:"from,omitempty"`
 	// Its value afterwards.
 	To string `json:"to,omitempty"`
+	// The application that it belongs to. Only `apply` sets it.
+	Application string `json:"application,omitempty"`
+}
+
+// Drift is one difference that no command has made.
+type Drift struct {
+	// `ingress`, `hook`, `process`, `size`, `authentication` or `application`.
+	Kind string `json:"kind"`
+	// The rule, hook, process, group or application.
+	Name string `json:"name"`
+	// What differs, as text for people.
+	Message string `json:"message"`
+	// True if the command repairs it.
+	Repairs bool `json:"repairs"`
 }
 
 // Action is what happens to a thing.
