@@ -36,7 +36,7 @@ type Declared struct {
 func (d *Declared) Application() *Application {
 	return &Application{
 		Certificate: Certificate{User: d.Name, Life: d.Life, NoUser: d.NoUser || d.HasPassword, Dir: os.DevNull},
-		Prefixes:    d.Prefixes, ReadPrefixes: d.ReadPrefixes, Roles: d.Roles, MaxSize: &d.MaxSize, GetsPassword: d.HasPassword, IsExact: true,
+		Prefixes:    d.Prefixes, ReadPrefixes: d.ReadPrefixes, Roles: d.Roles, MaxSize: new(d.MaxSize), GetsPassword: d.HasPassword, IsExact: true,
 	}
 }
 
