@@ -65,7 +65,8 @@ func TestAccess_FollowsTheModel(t *testing.T) {
 	m.past = m.pastMoment()
 	steps := map[string]func(){
 		"grant": m.grantAny, "remove a role": m.removeRole, "dismiss": m.dismiss, "replace the password": m.replacePassword,
-		"renew": m.renewAll, "rotate": m.rotate, "restore": m.restore, "restore the users": m.restoreUsers,
+		"drop the password": m.dropPassword,
+		"renew":             m.renewAll, "rotate": m.rotate, "restore": m.restore, "restore the users": m.restoreUsers,
 		"lose all": func() { m.awaitSnapshot(); m.loseAll() }, "damage and lose all": func() { m.damageSnapshot(); m.loseAll() },
 	}
 	order := append(slices.Sorted(maps.Keys(steps)), "grant", "grant", "grant", "dismiss", "remove a role")
@@ -155,6 +156,13 @@ func (m *accessModel) dismiss() {
 func (m *accessModel) replacePassword() {
 	remove(m.working(byPassword))
 	m.addPassword("--new-password")
+}
+
+func (m *accessModel) dropPassword() {
+	m.grant(byPassword, "--exact")
+	remove(m.working(byPassword))
+	m.compare("the removal", true)
+	m.addPassword("--password")
 }
 
 func (m *accessModel) renewAll() {

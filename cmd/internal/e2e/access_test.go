@@ -33,11 +33,14 @@ type shared struct {
 }
 
 func startShared(t *testing.T, minor string, args ...string) *shared {
+	return startSharedWith(t, rig.Options{EtcdVersion: minor, Args: args})
+}
+
+func startSharedWith(t *testing.T, o rig.Options) *shared {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*hang)
 	t.Cleanup(cancel)
-	r, view := rigtest.Start(ctx, t, rig.Options{
-		EtcdDir: rigtest.Etcd(t), EtcdVersion: minor, Args: append(args, "--archive-interval=1s", certificatePort),
-	}, 3)
+	o.EtcdDir, o.Args = rigtest.Etcd(t), append(o.Args, "--archive-interval=1s", certificatePort)
+	r, view := rigtest.Start(ctx, t, o, 3)
 	return &shared{&archivedCluster{Rig: r, t: t, ctx: ctx}, view}
 }
 

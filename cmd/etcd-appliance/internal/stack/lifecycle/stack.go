@@ -88,19 +88,21 @@ var ErrNoStack = errors.New("belongs to no CloudFormation stack")
 // find returns the stack of the group that a name means. A stack whose group does not exist has only
 // its own name. It returns nil if there is none.
 func (s *Session) find(ctx context.Context, name string) (*stack, error) {
-	found, err := s.describe(ctx, name)
+	named, err := cluster.GroupNamed(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	named, err := cluster.GroupNamed(ctx, name)
-	switch g := (*group)(named); {
-	case err != nil:
+	g := (*group)(named)
+	found, err := s.describe(ctx, name)
+	isForeign := g != nil && g.stackName() == "" // its operator needs no access to CloudFormation
+	switch {
+	case err != nil && (!isForeign || !isDenied(err)):
 		return nil, err
 	case g == nil || g.stackName() == name:
 	case found != nil && found.isCluster():
 		return nil, refuse("specify the name of the group; to delete a failed stack, run aws cloudformation delete-stack",
 			"%q matches a stack, and the group %s, which is not from that stack", name, g.name())
-	case g.stackName() == "":
+	case isForeign:
 		return nil, refuse("change it with the tool that has created it, such as Terraform", "the group %s %w", g.name(), ErrNoStack)
 	default:
 		found, err = s.describe(ctx, g.stackName())
