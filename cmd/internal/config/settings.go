@@ -145,7 +145,7 @@ func networkFlags(fs *pflag.FlagSet, c *Config) {
 	define(fs, "client-port PORT", &c.ClientPort, "2379", ParsePort, "etcd client port",
 		"It must be the same on all instances.")
 	define(fs, "separate-ports auto|on|off", &c.SeparatePorts, "auto", OneOf(AutoPorts, SeparatePorts, SharedPorts),
-		"with TLS, serve only gRPC on the client port, which is twice as fast",
+		"with TLS, serve only gRPC on the client port, which nearly doubles its reads",
 		"HTTP clients use the client port plus 4, usually 2383, which is open with every value. With auto, only a cluster that was first started empty and with TLS separates them.")
 	define(fs, "peer-port PORT", &c.PeerPort, "2380", ParsePort, "etcd peer port",
 		"It must be the same on all instances.")

@@ -25,7 +25,7 @@ func (v *Survey) lacks() (notes []string) {
 			docs.Pages+"backups.md#use-your-own-bucket")
 	}
 	if v.sharesPort() && len(v.found) == 0 {
-		notes = append(notes, "gRPC shares its port with HTTP. On separate ports, etcd serves twice the reads and watches: "+
+		notes = append(notes, "gRPC shares its port with HTTP. On separate ports, etcd serves nearly twice the reads: "+
 			docs.Pages+"clients.md#separate-the-ports")
 	}
 	return notes

@@ -181,7 +181,7 @@ Parameters:
     Type: String
     Default: auto
     AllowedValues: [auto, "on", "off"]
-    Description: With Tls, serve only gRPC on port 2379, which is twice as fast. HTTP clients use port 2383. With auto, only a cluster that was first started empty separates them
+    Description: With Tls, serve only gRPC on port 2379, which nearly doubles its reads. HTTP clients use port 2383. With auto, only a cluster that was first started empty separates them
     # Port 2383 is open with every value, so move the HTTP clients there before you set `on`.
   AuthorityKeyArn:
     Type: String

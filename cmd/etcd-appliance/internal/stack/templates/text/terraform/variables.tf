@@ -196,7 +196,7 @@ variable "separate_ports" {
   type        = string
   default     = "auto"
   nullable    = false
-  description = "With tls, serve only gRPC on port 2379, which is twice as fast: auto, on or off. HTTP clients use port 2383. With auto, only a cluster that was first started empty separates them"
+  description = "With tls, serve only gRPC on port 2379, which nearly doubles its reads: auto, on or off. HTTP clients use port 2383. With auto, only a cluster that was first started empty separates them"
 
   validation {
     condition     = contains(["auto", "on", "off"], var.separate_ports)
