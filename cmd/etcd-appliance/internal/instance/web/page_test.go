@@ -119,7 +119,7 @@ func TestPage_RunsItsScript(t *testing.T) {
 		"find its ID with <code>etcd-appliance etcdctl releaseetcd member list</code>", "<b>leading</b>: cluster is healthy", "i-b", "eu-central-1c", "<b>this instance</b>", "3.7.3",
 		"! member_unknown: i-d is not in the group", "note on disk that this member is a voter",
 		`class="box current" data-state="LeadingHousekeeping"`, `class="way taken" data-edge="Running LeadingHousekeeping"`,
-		"<dd>http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379</dd>",
+		"<dd>http://10.0.0.1:2379,<wbr>http://10.0.0.2:2379,<wbr>http://10.0.0.3:2379</dd>",
 		`<code>releaseetcd.<wbr>example.<wbr>org<wbr></code><button data-copy="">`, `<b class="warn">expires in 19d23h</b>`, "last transition 0s ago",
 	} {
 		if !strings.Contains(body, want) {

@@ -72,8 +72,8 @@ func (r *Reading) Since(before *Reading) Sample {
 	if then == nil || !r.Started.Equal(before.Started) || !r.At.After(before.At) {
 		return s
 	}
-	requests := now.ClientReads + now.Requests - then.ClientReads - then.Requests
-	s.RequestRate = rounded(max(0, requests) / r.At.Sub(before.At).Seconds())
+	reads := max(0, now.ClientReads-then.ClientReads) // the estimate subtracts each request for the member list
+	s.RequestRate = rounded((reads + max(0, now.Requests-then.Requests)) / r.At.Sub(before.At).Seconds())
 	s.LeaderChanges = new(now.LeaderChanges - then.LeaderChanges)
 	if syncs := now.Writes.Count - then.Writes.Count; syncs > 0 {
 		s.DiskLatency = rounded(1000 * (now.Writes.Seconds - then.Writes.Seconds) / syncs)

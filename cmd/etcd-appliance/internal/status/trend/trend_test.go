@@ -75,3 +75,11 @@ func TestSpanOf_CoversTheTimeWithAtMostItsColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestSince_CountsWritesWhileAToolPollsTheMemberList(t *testing.T) {
+	before := Reading{At: noon, Etcd: &effects.EtcdMetrics{}}
+	now := Reading{At: noon.Add(time.Minute), Etcd: &effects.EtcdMetrics{ClientReads: -900, Requests: 600}}
+	if got := *now.Since(&before).RequestRate; got != 10 {
+		t.Errorf("the rate is %v, want 10", got)
+	}
+}
