@@ -25,12 +25,16 @@ func (c *Checker) intact(f *folder, moment time.Duration) int64 {
 	if base == 0 || base+1 < f.since { // only later snapshots bridge a gap
 		return min(whole, base)
 	}
+	reached := base // a damaged snapshot can be the only object with the last revisions
 	for _, p := range f.parts {
+		if !p.isSnapshot && p.at <= moment {
+			reached = max(reached, p.last)
+		}
 		if _, damaged := c.world.History.Damaged[p.name]; damaged && !p.isSnapshot && p.last > base {
 			whole = min(whole, max(base, p.first-1))
 		}
 	}
-	return whole
+	return min(whole, reached)
 }
 
 // isDamaged reports whether a fault has damaged an object of a folder, which may be nil.
