@@ -35,7 +35,7 @@ func TestStack_NameIsEnough(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
 	// etcd logs the key of each slow request.
-	r, v := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", EtcdArgs: []string{"--warning-unary-request-duration=1ns"}}, 3)
+	r, v := rigtest.Start(ctx, t, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.6", EtcdArgs: []string{"--warning-unary-request-duration=1ns"}}, 3)
 	expect := func(args string, code int, pattern string) {
 		t.Helper()
 		if err := fromLaptop(ctx, t, r, args, code, pattern); err != nil {
@@ -81,17 +81,17 @@ func TestStack_NameIsEnough(t *testing.T) {
 	dns := " --nameserver " + r.Cloud.DNS()
 	prompts := map[string]string{ // the first label of each plan
 		"etcdctl del SECRET-other": "Runs", "replace " + first.ID: "Terminates", "admit app --prefix /other/": "Removes",
-		"roll --to 3.6" + dns: "Upgrades", "drill" + dns: "Writes",
+		"roll --to 3.7" + dns: "Upgrades", "drill" + dns: "Writes",
 	}
 	for change := range prompts {
 		expect(change, 1, `releaseetcd \(account 123456789012, eu-central-1\): [^\n]*\? \[y/N\] (?s:.*)canceled: nothing was changed`)
 	}
 	prompts["allow arn:aws:iam::123456789012:role/app --remove"] = "Removes"
-	expect("roll --to 3.7 --cancel --json"+dns, 0, `(?s)"changes": false.*Nothing to cancel`)
+	expect("roll --to 3.6 --cancel --json"+dns, 0, `(?s)"changes": false.*Nothing to cancel`)
 	for change, label := range prompts {
 		expect(change+" --json", 0, `(?s)"account": "123456789012".*"dry_run": true,\s+"changes": true.*"label": "`+label)
 	}
-	for _, same := range []string{"etcdctl get SECRET-other --dry-run", "allow arn:aws:iam::123456789012:role/app --user app", "roll --to 3.7" + dns, "unlock"} {
+	for _, same := range []string{"etcdctl get SECRET-other --dry-run", "allow arn:aws:iam::123456789012:role/app --user app", "roll --to 3.6" + dns, "unlock"} {
 		expect(same+" --json", 0, `"changes": false`)
 	}
 	expect("revert --prefix SECRET-none --at 1s --json", 0, `(?s)"changes": false,.*"revision": \d+`)
@@ -105,7 +105,7 @@ func TestStack_NameIsEnough(t *testing.T) {
 	}
 	expect("recover", 1, "the cluster has a leader")
 	expect("rekey --new-key alias/none", 1, "alias/none is not found")
-	expect("roll --to 3.7 --yes --nameserver "+r.Cloud.DNS(), 0, "Every instance of releaseetcd runs etcd 3.7")
+	expect("roll --to 3.6 --yes --nameserver "+r.Cloud.DNS(), 0, "Every instance of releaseetcd runs etcd 3.6")
 	expect("drill --nameserver "+r.Cloud.DNS(), 1, "(?s)terminate the leader.*canceled: nothing was changed")
 	expect("restore --cluster --at 5m", 1, `\n  aws ssm start-session --region eu-central-1 --target i-\w+\n  sudo etcd-appliance restore --at=5m --cluster\n`)
 	expect("status --stack other", 69, `no stack, cluster or auto-scaling group is named "other" in eu-central-1`)
