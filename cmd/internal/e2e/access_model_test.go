@@ -181,14 +181,14 @@ func (m *accessModel) rotate() {
 }
 
 func (m *accessModel) restore() {
-	m.operate(cli.ExitOK, "", "restore", "--cluster", "--at", m.past, "--yes")
+	m.operate(cli.ExitOK, "", "restore", "--cluster", "--at", m.past, "--again", "--yes")
 	m.awaitOtherCluster()
 }
 
 // restoreUsers confirms a plan that names the later grants, so only the removals must hold. Then
 // all applications begin again.
 func (m *accessModel) restoreUsers() {
-	m.operate(cli.ExitOK, "", "restore", "--cluster", "--at", m.past, "--backup-users", "--yes")
+	m.operate(cli.ExitOK, "", "restore", "--cluster", "--at", m.past, "--backup-users", "--again", "--yes")
 	m.awaitOtherCluster()
 	m.compare("the users of the backup", false)
 	for _, app := range []string{byRoles, byOneRole, byPassword} {
