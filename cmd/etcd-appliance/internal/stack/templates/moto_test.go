@@ -388,9 +388,9 @@ func (s *stack) check(t *testing.T, v Values, clients ...string) {
 	if s.tokens != "required" {
 		t.Errorf("tokens of the metadata service: %q", s.tokens)
 	}
-	want := []string{"2379-2381 itself"}
+	want := []string{"2379-2381 itself", "2383-2383 itself"}
 	for _, c := range clients {
-		want = append(want, "2379-2379 "+c, "2382-2382 "+c)
+		want = append(want, "2379-2379 "+c, "2382-2382 "+c, "2383-2383 "+c)
 	}
 	slices.Sort(want)
 	if !slices.Equal(s.ingress, want) {

@@ -148,6 +148,8 @@ func handlerRequests(v Values, kind, action string) (requests []request) {
 		resources = []string{"*"}
 	case service == "autoscaling":
 		resources = []string{arn("autoScalingGroup:1b2c:autoScalingGroupName/etcd-cluster-" + name)}
+	case has("Dashboard"):
+		resources = []string{"arn:aws:cloudwatch::123456789012:dashboard/etcd-cluster-" + name + "-eu-central-1"}
 	case service == "cloudwatch":
 		resources = []string{arn("alarm:etcd-cluster-" + name + "-certificate-expires")}
 	case has("RunInstances"):
