@@ -72,9 +72,9 @@ func (d *documentedFigure) tolerance() float64 {
 }
 
 var documentedFigures = []documentedFigure{
-	{row: "reads for each processor second", figure: 1.9, isRatio: true, atLeast: true},
-	{row: "writes with 100 watches for each processor second", figure: 1.2, isRatio: true, atLeast: true},
-	{row: "writes for each processor second", figure: 1.1, isRatio: true, atLeast: true},
+	{row: "reads for each processor second", figure: 2, isRatio: true, atLeast: true},
+	{row: "writes with 100 watches for each processor second", figure: 1.8, isRatio: true, atLeast: true},
+	{row: "writes for each processor second", figure: 1.4, isRatio: true, atLeast: true},
 	{row: "latency of a write, mean", figure: 1.05, isRatio: true, isLimit: true},
 	{row: "writes of 100 clients", figure: 0.95, isRatio: true, atLeast: true, isLimit: true},
 	{row: "memory of the leader's daemon", figure: 45},
