@@ -14,11 +14,12 @@ type PeerDaemon struct {
 	SeesQuorum bool
 	// SinceReboot is how long ago an instance was rebooted, by its ID. The two clocks may differ.
 	SinceReboot map[string]time.Duration
+	Forgotten   []string // see [states.Group.Forgotten]
 }
 
 // PeerDaemonOf returns the report of a daemon whose clock shows now.
-func PeerDaemonOf(disk states.DiskState, served states.Fact, rebooted map[string]time.Time, now time.Time) PeerDaemon {
-	d := PeerDaemon{Disk: disk, SeesQuorum: served == states.Yes, SinceReboot: map[string]time.Duration{}}
+func PeerDaemonOf(disk states.DiskState, served states.Fact, rebooted map[string]time.Time, forgotten []string, now time.Time) PeerDaemon {
+	d := PeerDaemon{Disk: disk, SeesQuorum: served == states.Yes, SinceReboot: map[string]time.Duration{}, Forgotten: forgotten}
 	for id, at := range rebooted { // in any order: each has its own key
 		d.SinceReboot[id] = now.Sub(at)
 	}
@@ -53,10 +54,23 @@ func (e *Effects) askHolders() task {
 				e.noteService(holders.At)
 			}
 			for _, d := range daemons {
+				e.confirmAbsences(d.Forgotten)
 				for id, since := range d.SinceReboot { // in any order: each has its own key
 					e.noteReboot(id, holders.At.Add(-since))
 				}
 			}
 		}, nil
 	}
+}
+
+// confirmAbsences accepts another daemon's proof for the instances that this daemon misses too. The
+// status port has no authentication, so its response alone proves nothing.
+func (e *Effects) confirmAbsences(forgotten []string) {
+	absent := slices.Clone(e.facts.Group.Absent) // earlier observations keep theirs
+	for i := range absent {
+		if slices.Contains(forgotten, absent[i].Key) {
+			absent[i].Confirmed = true
+		}
+	}
+	e.facts.Group.Absent = absent
 }

@@ -82,3 +82,32 @@ func TestAskHolders_LearnsOfRebootsWithoutMovingThem(t *testing.T) {
 		t.Errorf("the reboots are %v, and the quorum is seen by %q", got.Rebooted, got.Holders.SeesQuorum)
 	}
 }
+
+func TestAskHolders_AcceptsProofOnlyForAbsentInstances(t *testing.T) {
+	const proven, unproven, unasked = "i-0ffffffffffffffff", "i-0eeeeeeeeeeeeeeee", "i-0dddddddddddddddd"
+	var reported PeerDaemon
+	r := newRig(t, func(_ *rig, o *Options) {
+		o.Daemons = stubDaemons(func() PeerDaemon { return reported })
+	})
+	r.know()
+	running := r.ids[1]
+	r.facts.Cluster.Members = []states.Member{{ID: 1, Name: running}, {ID: 2, Name: proven}, {ID: 3, Name: unproven}}
+	before := r.groupNow()
+
+	reported.Forgotten = []string{proven, running, unasked}
+	r.turn(states.Needs{Peers: time.Second, Holders: time.Second})
+	after := r.Observe().Group
+	for id, want := range map[string]states.Fact{
+		proven: states.Yes, unproven: states.Unknown, unasked: states.Unknown, running: states.No,
+	} {
+		if got := after.Terminated(id); got != want {
+			t.Errorf("%s is terminated: %v, want %v", id, got, want)
+		}
+	}
+	if got := after.Forgotten(); !slices.Equal(got, []string{proven}) {
+		t.Errorf("this daemon passes on the proof for %v", got)
+	}
+	if got := before.Forgotten(); len(got) > 0 {
+		t.Errorf("an earlier observation has the proof for %v", got)
+	}
+}

@@ -42,5 +42,5 @@ func (n daemons) Ask(_ context.Context, address string) effects.PeerDaemon {
 		return effects.PeerDaemon{}
 	}
 	f := other.Daemon.Effects.Observe()
-	return effects.PeerDaemonOf(other.Etcd.Disk().Inspect().State, f.Served(), f.Rebooted, f.Now)
+	return effects.PeerDaemonOf(other.Etcd.Disk().Inspect().State, f.Served(), f.Rebooted, f.Group.Forgotten(), f.Now)
 }

@@ -28,5 +28,5 @@ func (d daemons) Ask(ctx context.Context, address string) effects.PeerDaemon {
 	if err != nil { // not reported, because the status port listens on loopback by default
 		return effects.PeerDaemon{}
 	}
-	return effects.PeerDaemonOf(s.Member.Data.Is, s.Clients.Served.Is, s.Rebooted, s.At)
+	return effects.PeerDaemonOf(s.Member.Data.Is, s.Clients.Served.Is, s.Rebooted, s.Forgotten, s.At)
 }

@@ -25,7 +25,7 @@ func (b *Board) Status(s *Snapshot) Status {
 	status.Reports, status.Remedies = splitRemedies(s.Decision.Reports)
 	status.Restored, status.Rejected = f.Archive.Restored, s.rejected()
 	status.Terminating, status.RecoversAt = f.Ending.Terminating == states.Yes, known(s.Decision.RecoversAt)
-	status.Rebooted = f.Rebooted
+	status.Rebooted, status.Forgotten = f.Rebooted, f.Group.Forgotten()
 	status.QuorumSeenBy = f.QuorumSeenBy()
 	status.Etcd.Flags, status.Group.Regions = b.Rules.EtcdFlags, b.Regions
 	if f.Self.Address != "" {

@@ -59,6 +59,8 @@ type Status struct {
 
 	// When a daemon last asked EC2 to reboot an instance, by instance ID.
 	Rebooted map[string]time.Time `json:"rebooted,omitempty"`
+	// The terminated instances of members that AWS no longer lists.
+	Forgotten []string `json:"forgotten,omitempty"`
 	// An instance whose daemon reaches a quorum, while this one does not.
 	QuorumSeenBy string `json:"quorumSeenBy,omitempty"`
 	// Whether clients are served, as far as this instance knows.
