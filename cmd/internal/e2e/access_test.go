@@ -49,10 +49,15 @@ func iamRole(name string) string { return "arn:aws:iam::" + awsfake.AccountID + 
 // operate runs a command on an instance, without a terminal.
 func (s *shared) operate(code int, says string, args ...string) string {
 	s.t.Helper()
-	cmd := s.on(&s.view.InService()[0], args...)
+	return s.expectOf(s.on(&s.view.InService()[0], args...), code, says)
+}
+
+// expectOf returns the output of a command, which must have an exit code and match a pattern.
+func (s *shared) expectOf(cmd *exec.Cmd, code int, says string) string {
+	s.t.Helper()
 	begun := time.Now()
 	out, _ := cmd.CombinedOutput() // the exit code is checked
-	s.t.Logf("%q took %s:\n%s", args, time.Since(begun).Round(time.Millisecond), out)
+	s.t.Logf("%q took %s:\n%s", cmd.Args[1:], time.Since(begun).Round(time.Millisecond), out)
 	if got := cmd.ProcessState.ExitCode(); got != code || !regexp.MustCompile("(?s)"+says).Match(out) {
 		s.t.Fatalf("exit code = %d, want %d and %q", got, code, says)
 	}

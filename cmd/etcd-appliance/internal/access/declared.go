@@ -30,6 +30,9 @@ type Declared struct {
 	Life         time.Duration `json:",omitempty"`
 	HasPassword  bool          `json:",omitempty"`
 	NoUser       bool          `json:",omitempty"`
+	// LacksPassword and LacksFiles say that an interrupted run has not written a secret, which the
+	// cluster may have issued.
+	LacksPassword, LacksFiles bool `json:",omitempty"`
 }
 
 // Application returns what the command line of [Declared.Flags] admits.
@@ -37,12 +40,16 @@ func (d *Declared) Application() *Application {
 	return &Application{
 		Certificate: Certificate{User: d.Name, Life: d.Life, NoUser: d.NoUser || d.HasPassword, Dir: os.DevNull},
 		Prefixes:    d.Prefixes, ReadPrefixes: d.ReadPrefixes, Roles: d.Roles, MaxSize: new(d.MaxSize), GetsPassword: d.HasPassword, IsExact: true,
+		ReplacesPassword: d.HasPassword && d.LacksPassword, WantsFiles: d.LacksFiles,
 	}
 }
 
 // Flags returns the flags of admit.
 func (d *Declared) Flags() []string {
 	flags := []string{"--exact", "--password=" + strconv.FormatBool(d.HasPassword), "--no-user=" + strconv.FormatBool(d.NoUser)}
+	if d.Application().ReplacesPassword {
+		flags = append(flags, "--new-password")
+	}
 	for _, prefix := range d.Prefixes {
 		flags = append(flags, "--prefix="+prefix)
 	}
@@ -191,8 +198,9 @@ func (w *Wish) addAdmissions(ctx context.Context, c *change, to *Comparison) err
 			to.Refused, to.Refusal = a.User, &cli.Cause{Message: refusal.Error(), Hint: cli.HintOf(refusal)}
 			return nil
 		}
-		if plan := r.preview(r.fill); plan.ChangesAccess() {
-			to.Admissions = append(to.Admissions, Admitted{a.User, r.describe(plan)})
+		plan := r.preview(r.fill)
+		if g := r.describe(plan); plan.ChangesAccess() || a.WritesFiles(&g) {
+			to.Admissions = append(to.Admissions, Admitted{a.User, g})
 			c.repaired = plan.After
 		}
 	}

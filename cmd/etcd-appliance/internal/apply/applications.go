@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/access"
@@ -16,7 +15,6 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/plan"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/docs"
-	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 )
 
 func compare(ctx context.Context, c *command.Call, wish *access.Wish) (access.Comparison, error) {
@@ -80,6 +78,10 @@ func (c *Command) planApplications(ctx context.Context) (steps []step, err error
 	if err := c.checkStack(); err != nil {
 		return nil, err
 	}
+	for i := range c.File.Applications {
+		d := &c.File.Applications[i]
+		d.LacksPassword, d.LacksFiles = c.secretsOf(d.Name).pending()
+	}
 	found, err := compare(ctx, c.Call, &access.Wish{Applications: c.File.Applications, Prunes: c.Prunes, ChecksRoles: c.stack.HasNoStack})
 	if err != nil {
 		return nil, unobserved{err}
@@ -124,7 +126,7 @@ func (c *Command) dismissal(ctx context.Context, app *access.Other) (step, error
 }
 
 func (c *Command) admission(d *access.Declared, g access.Grants) step {
-	a, dir := d.Application(), filepath.Join(c.Dir, c.Name, d.Name)
+	a, dir := d.Application(), c.secretsOf(d.Name)
 	s := c.shown(d.Name, func(t *ui.Terminal) {
 		a.ShowPlan(t, &g)
 		a.RecordChanges(t, &g)
@@ -135,55 +137,26 @@ func (c *Command) admission(d *access.Declared, g access.Grants) step {
 			t.Show("Writes", "its certificate and private key to %s", dir)
 		}
 		if g.SetsPassword {
-			t.Show("Writes", "its password to %s", filepath.Join(dir, passwordFile))
+			t.Show("Writes", "its password to %s", dir.path(passwordFile))
 		}
 	})
 	planned := s.plan.Diff
 	s.run = func(ctx context.Context) (plan.Plan, error) {
 		words := d.Flags()
 		if a.WritesFiles(&g) {
-			words = append(words, "--dir="+dir)
+			words = append(words, "--dir="+string(dir))
 		}
-		if a.WritesFiles(&g) || g.SetsPassword {
-			if err := prepareDir(dir); err != nil {
-				return plan.Plan{}, cli.WithHint(err, "choose another directory with --dir")
-			}
+		if err := dir.expect(g.SetsPassword, a.WritesFiles(&g)); err != nil {
+			return plan.Plan{}, cli.WithHint(err, "choose another directory with --dir")
 		}
 		result, err := c.RunStep(ctx, c.NewRoot(), false, "admit", append(words, "--", d.Name)...)
 		if len(result.Diff) == 0 && result.Changes {
 			result.Diff = planned
 		}
+		if err == nil && a.WritesFiles(&g) {
+			err = os.RemoveAll(dir.path(filesPending))
+		}
 		return result, cmp.Or(c.keepPassword(&result, d.Name, dir), err)
 	}
 	return s
-}
-
-const passwordFile = "password"
-
-// prepareDir fails before a secret is set that could not be kept. It keeps the secrets out of the
-// repository that has the file.
-func prepareDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return datadir.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"))
-}
-
-// keepPassword moves a new password from the result into a file, because the result goes to a pipeline's log.
-func (c *Command) keepPassword(result *plan.Plan, name, dir string) error {
-	password := result.Outputs["password"]
-	if password == "" {
-		return nil
-	}
-	delete(result.Outputs, "password")
-	path, err := filepath.Abs(filepath.Join(dir, passwordFile))
-	if err == nil {
-		err = datadir.WriteFile(path, []byte(password+"\n"))
-	}
-	if err != nil {
-		return cli.WithHint(fmt.Errorf("the new password of %s is lost: %w", name, err), "run etcd-appliance admit "+cli.Quote(name)+" --new-password")
-	}
-	result.Outputs["password_file"] = path
-	c.Say("The password of " + name + " is in " + path)
-	return nil
 }
