@@ -121,14 +121,14 @@ func drain(inbox <-chan func()) {
 type Journal struct {
 	log       zerolog.Logger
 	dryRun    bool
-	last      line
+	last      decisionSummary
 	reports   []states.Report // as last logged
 	lastFault string          // the error of the last failed decision
 	onChange  func(time.Time, *states.Decision)
 }
 
-// line has the parts of a decision that are compared with the last one.
-type line struct {
+// decisionSummary has the parts of a decision that are compared with the last one.
+type decisionSummary struct {
 	to       states.State
 	why      string
 	commands string
@@ -149,7 +149,7 @@ func (j *Journal) Record(now time.Time, d *states.Decision) {
 	for i, c := range d.Commands {
 		commands[i] = c.String()
 	}
-	l := line{to: d.To, why: d.Why, commands: strings.Join(commands, "\n")}
+	l := decisionSummary{to: d.To, why: d.Why, commands: strings.Join(commands, "\n")}
 	decided, reported := l != j.last, !slices.Equal(d.Reports, j.reports)
 	if !decided && !reported {
 		return

@@ -485,7 +485,7 @@ func TestAskPeers_NotesWhenAServerMayHaveRun(t *testing.T) {
 	last := func(pause time.Duration) time.Time {
 		r.pass(pause)
 		r.turn(states.Needs{Peers: time.Second, Group: time.Second})
-		return r.Observe().LastServer
+		return r.Observe().ServerSeenAt
 	}
 	begun := last(time.Second)
 	if !begun.Equal(r.now) || !last(time.Second).Equal(begun) {

@@ -39,7 +39,7 @@ func TestAskMark_ReadsOnDemandAndKeepsResultAfterFailure(t *testing.T) {
 	if o.Mark != want || reads > 10 {
 		t.Errorf("got %+v after %d reads, want %+v", o.Mark, reads, want)
 	}
-	if slices.ContainsFunc(o.Failures, func(f states.Failure) bool { return !f.Passes }) {
+	if slices.ContainsFunc(o.Failures, func(f states.Failure) bool { return !f.IsTransient }) {
 		t.Errorf("a report without a code would follow from %+v", o.Failures)
 	}
 

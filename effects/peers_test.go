@@ -72,8 +72,8 @@ func TestAskPeers_TakesLongSilenceForServer(t *testing.T) {
 		r.turn(states.Needs{Peers: time.Second})
 		o := r.Observe()
 		served := slices.ContainsFunc(o.Peers, func(p states.Peer) bool { return p.InstanceID == second.ID && p.Served })
-		if served != want || o.LastServer.Equal(r.now) != want {
-			t.Errorf("after %d s: served %v, last server %s ago", silence, served, r.now.Sub(o.LastServer))
+		if served != want || o.ServerSeenAt.Equal(r.now) != want {
+			t.Errorf("after %d s: served %v, last server %s ago", silence, served, r.now.Sub(o.ServerSeenAt))
 		}
 	}
 }

@@ -18,7 +18,8 @@ func (t *turn) reportFailures(v *verdict) {
 		if t.Failures[i].Code == TagInvalid { // a follower reads the tags only every few minutes
 			atMost(&v.needs.Group, recheck)
 		}
-		if f := &t.Failures[i]; !f.Passes && f.At.Sub(f.Since) >= reportFailureAfter && t.Now.Sub(f.At) < staleFailure {
+		f := &t.Failures[i]
+		if !f.IsTransient && f.At.Sub(f.Since) >= reportFailureAfter && t.Now.Sub(f.At) < staleFailure {
 			v.report(f.Code, f.What+": "+f.Error)
 		}
 	}

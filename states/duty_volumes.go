@@ -8,7 +8,7 @@ func (t *turn) recordVolumes(v *verdict) {
 		return
 	}
 	c := RecordVolumes{Cluster: t.Disk.Cluster, Instance: self.ID, AvailabilityZone: self.AvailabilityZone, Volumes: self.Volumes}
-	if c != t.Recorded {
+	if c != t.RecordedVolumes {
 		v.commands = append(v.commands, c)
 	}
 }

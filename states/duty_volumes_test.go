@@ -13,10 +13,10 @@ func TestRecordVolumes_OnceForEachClusterOfTheDisk(t *testing.T) {
 		records bool
 	}{
 		{name: "new member", change: func(*Observation) {}, records: true},
-		{name: "already recorded", change: func(o *Observation) { o.Recorded = recorded }},
+		{name: "already recorded", change: func(o *Observation) { o.RecordedVolumes = recorded }},
 		{name: "recorded for the previous cluster", records: true, change: func(o *Observation) {
-			o.Recorded = recorded
-			o.Recorded.Cluster = 0xc0
+			o.RecordedVolumes = recorded
+			o.RecordedVolumes.Cluster = 0xc0
 		}},
 		{name: "empty disk", change: func(o *Observation) { o.Disk = Disk{State: DiskEmpty} }},
 		{name: "EC2 shows no volume", change: func(o *Observation) { o.Group.Instances[0].Volumes = "" }},

@@ -105,7 +105,7 @@ func (d *goldenCase) peer(rest string) error {
 			return err
 		}
 		if serves = anyStarted(p.Members); serves {
-			d.o.LastServer = d.o.Now
+			d.o.ServerSeenAt = d.o.Now
 		} else {
 			p.Empty = d.o.Now
 		}

@@ -245,16 +245,16 @@ func (d *goldenCase) tls(rest string) error {
 }
 
 func (d *goldenCase) authentication(rest string) error {
-	d.config.Enforces, d.o.Enforced = true, 0
+	d.config.Enforces, d.o.AuthEnabledFor = true, 0
 	d.machine.config = d.config
 	if rest == "enabled" {
-		d.o.Enforced = d.o.Cluster.ID
+		d.o.AuthEnabledFor = d.o.Cluster.ID
 	}
 	return nil
 }
 
 func (d *goldenCase) certificates(rest string) error {
-	d.o.Certificates = rest == "valid"
+	d.o.HasCertificates = rest == "valid"
 	return nil
 }
 

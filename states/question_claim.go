@@ -61,7 +61,7 @@ func (t *turn) awaitsAuth() bool {
 	c, r := &t.Cluster, &t.Claim.Record
 	isNew := r.State == ClaimPending && !r.restores() && t.claimIsOurs() && len(c.History.Clusters) == 0
 	mayEnforce := t.Enforces && !t.Disk.Encryption.PlainClients() && !t.Wanted.Less(MinorVersion{3, 5})
-	return mayEnforce && isNew && t.Enforced != c.ID
+	return mayEnforce && isNew && t.AuthEnabledFor != c.ID
 }
 
 // lacksClaim reports whether somebody has deleted the claim of a cluster that served.

@@ -15,7 +15,7 @@ func (t *turn) nextEncryption() (Encryption, string) {
 		return AsConfigured, "the cluster was formed without TLS: to encrypt it, run etcd-appliance secure"
 	case t.Process.Minor.Less(FirstEncryptable):
 		return AsConfigured, fmt.Sprintf("the cluster gets TLS once it runs etcd %s or later", FirstEncryptable)
-	case !t.Certificates:
+	case !t.HasCertificates:
 		return AsConfigured, "waiting for the certificates of this instance"
 	}
 	return now + 1, ""

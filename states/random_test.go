@@ -174,7 +174,7 @@ func (r *generator) mark(now time.Time) (m Mark) {
 
 // encrypt has members with different uses of TLS.
 func (r *generator) encrypt(o *Observation) {
-	o.Certificates, o.PlainHTTP, o.NewKey = r.usually(), r.fact(), pick(r, "", "", "", "alias/etcd")
+	o.HasCertificates, o.PlainHTTP, o.NewKey = r.usually(), r.fact(), pick(r, "", "", "", "alias/etcd")
 	least := pick(r, Unencrypted, Certified, PeersEncrypted)
 	o.Disk.Encryption = least
 	for i := range o.Cluster.Members {

@@ -120,7 +120,7 @@ func (t *turn) remedyOfTotalLoss() Remedy {
 // remedyOfMissingCluster returns the remedy if a cluster should exist, and no server shows it.
 func (t *turn) remedyOfMissingCluster() Remedy {
 	switch {
-	case slices.ContainsFunc(t.Failures, func(f Failure) bool { return f.Code == PeersFailing && !f.Passes }):
+	case slices.ContainsFunc(t.Failures, func(f Failure) bool { return f.Code == PeersFailing && !f.IsTransient }):
 		return Remedy{Action: Correct} // the members reject this instance, and may be healthy
 	case t.hungPeer() != "":
 		return Remedy{Revive, t.hungPeer()}

@@ -13,8 +13,8 @@ func (t *turn) run() verdict {
 	local := t.Local()
 	v := verdict{needs: Needs{Cluster: restCluster}, commands: t.finishJoin()}
 	t.reportExpelled(&v)
-	untold := !t.Process.Stopping && t.missesRemoval()
-	if untold {
+	missesRemoval := !t.Process.Stopping && t.missesRemoval()
+	if missesRemoval {
 		v.needs = joinNeeds()
 		v.needs.Zone = slow // the claim can confirm it
 		v.report(RemovalNotConfirmed, "the member list lacks this member, but it may still be a quorum with other voters that it knew: do not terminate this instance, because it may have newer data")
@@ -22,7 +22,7 @@ func (t *turn) run() verdict {
 	switch {
 	case local.Protected:
 		v.why = "etcd requires a user: authentication is enabled"
-	case untold && t.isRemovalConfirmed():
+	case missesRemoval && t.isRemovalConfirmed():
 		return t.stopRemoved()
 	case local.Answers != Yes:
 		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast

@@ -97,7 +97,7 @@ func Dismiss(ctx context.Context, store Store, name string) error {
 }
 
 // noteFolders stores the notices that folders have revisions that the cluster does not continue.
-func noteFolders(ctx context.Context, store Store, folders []passed) error {
+func noteFolders(ctx context.Context, store Store, folders []skippedFolder) error {
 	for _, f := range folders {
 		if err := createIfAbsent(ctx, store, noticesDir+f.folder+folderSuffix, strings.NewReader(f.why.Error()+"\n")); err != nil {
 			return err
@@ -108,7 +108,7 @@ func noteFolders(ctx context.Context, store Store, folders []passed) error {
 
 // NoteFolder stores the notice that a folder has revisions which a restored cluster lacks.
 func NoteFolder(ctx context.Context, store Store, folder string, why error) error {
-	return noteFolders(ctx, store, []passed{{folder, why}})
+	return noteFolders(ctx, store, []skippedFolder{{folder, why}})
 }
 
 // NoteEarlier stores notices for the unreported copies of other clusters, whose names end with the
@@ -122,16 +122,16 @@ func NoteEarlier(ctx context.Context, store Store, cluster uint64, withFolders b
 	if err != nil {
 		return err
 	}
-	var earlier []passed
+	var earlier []skippedFolder
 	for _, o := range copies {
 		name, isCopy := strings.CutSuffix(strings.TrimPrefix(o.Name, copiesDir), copySuffix)
 		if isCopy && !strings.HasSuffix(name, ClusterID(cluster)) {
-			earlier = append(earlier, passed{name, errReplaced})
+			earlier = append(earlier, skippedFolder{name, errReplaced})
 		}
 	}
 	for _, folder := range folders {
 		if clusterOf(folder) != ClusterID(cluster) {
-			earlier = append(earlier, passed{folder, errReplaced})
+			earlier = append(earlier, skippedFolder{folder, errReplaced})
 		}
 	}
 	return noteFolders(ctx, store, earlier)

@@ -53,7 +53,7 @@ func (w *Writer) openCopy(ctx context.Context, from int64) (Watch, error) {
 		watch.Close()
 		return nil, fmt.Errorf("%w: %w", errCopy, err)
 	}
-	w.expect(r.Revision, r.asked, r.told) // no revision of the copy counts as written when it is read
+	w.expect(r.Revision, r.requested, r.responded) // no revision of the copy counts as written when it is read
 	return watch, nil
 }
 

@@ -211,7 +211,7 @@ func (p *Plan) fetch(ctx context.Context, to io.Writer, room func(int64) error, 
 		return 0, err
 	}
 	v := &verifier{sum: sha256.New()}
-	size, err = io.CopyBuffer(io.MultiWriter(to, v, steps(func(n int) {
+	size, err = io.CopyBuffer(io.MultiWriter(to, v, writeCounter(func(n int) {
 		size += int64(n)
 		progress.report("fetch the snapshot", size, h.Size)
 	})), in, make([]byte, 256<<10))
@@ -221,10 +221,10 @@ func (p *Plan) fetch(ctx context.Context, to io.Writer, room func(int64) error, 
 	return size, v.err()
 }
 
-// steps counts what is written.
-type steps func(n int)
+// writeCounter counts what is written.
+type writeCounter func(n int)
 
-func (s steps) Write(p []byte) (int, error) {
+func (s writeCounter) Write(p []byte) (int, error) {
 	s(len(p))
 	return len(p), nil
 }

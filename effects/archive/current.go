@@ -93,11 +93,11 @@ func (w *Writer) marks(ctx context.Context) {
 			w.Clock.Sleep(ctx, time.Second)
 			continue
 		}
-		mark := Current{r.Cluster, r.asked}
+		mark := Current{r.Cluster, r.requested}
 		err := w.Store.Create(ctx, mark.name(), strings.NewReader(""))
 		if err == nil || errors.Is(err, ErrExists) {
 			pause.reset()
-			w.Clock.Sleep(ctx, min(w.MarkEvery, r.asked.Add(w.MarkEvery).Sub(w.Clock.Now())))
+			w.Clock.Sleep(ctx, min(w.MarkEvery, r.requested.Add(w.MarkEvery).Sub(w.Clock.Now())))
 			continue
 		}
 		if pause.pause == 0 && ctx.Err() == nil { // not in the facts: the archive lacks no data
@@ -120,7 +120,7 @@ func (w *Writer) awaitCurrent(ctx context.Context) (r reading, ok bool) {
 		return r, false
 	}
 	// Events wait for the interval, and for up to a minute after another writer was faster.
-	for end := r.told.Add(time.Minute + 2*w.Interval); ctx.Err() == nil && w.Clock.Now().Before(end); {
+	for end := r.responded.Add(time.Minute + 2*w.Interval); ctx.Err() == nil && w.Clock.Now().Before(end); {
 		if now := w.restorable(); now.folder == before.folder && now.revision >= r.Revision {
 			return r, true
 		}

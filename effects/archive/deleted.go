@@ -24,7 +24,7 @@ type deletion struct {
 func (w *Writer) look(ctx context.Context) error {
 	w.mu.Lock()
 	now, revision, n := w.Clock.Now(), w.facts.Revision, w.newest
-	folder, due := w.facts.Folder, w.facts.Since > 0 && n.kept.Name != "" && !w.lost() && now.Sub(w.looked) >= lookInterval
+	folder, due := w.facts.Folder, w.facts.Since > 0 && n.kept.Name != "" && !w.lost() && now.Sub(w.storeCheckedAt) >= lookInterval
 	w.mu.Unlock()
 	if !due {
 		return nil
@@ -35,9 +35,9 @@ func (w *Writer) look(ctx context.Context) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.looked = now; what != "" && w.facts.Folder == folder {
-		w.gone = deletion{what, now}
-		w.Log.Error().Msg("archive: " + w.gone.String() + ", a full snapshot follows")
+	if w.storeCheckedAt = now; what != "" && w.facts.Folder == folder {
+		w.lastDeletion = deletion{what, now}
+		w.Log.Error().Msg("archive: " + w.lastDeletion.String() + ", a full snapshot follows")
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func (w *Writer) look(ctx context.Context) error {
 func (d *deletion) String() string { return "somebody has deleted " + d.what }
 
 // lost reports whether no full snapshot has followed a deletion yet.
-func (w *Writer) lost() bool { return w.newest.kept.Time.Before(w.gone.seen) }
+func (w *Writer) lost() bool { return w.newest.kept.Time.Before(w.lastDeletion.seen) }
 
 // deleted returns what the store lacks of the newest snapshot that never expires, and of the first and
 // the last events after it, up to a revision.

@@ -39,23 +39,23 @@ type head struct {
 
 // events is what the goroutine of the events knows.
 type events struct {
-	head     head
-	others   *trail   // what other writers have added, and the cluster has not been compared with; nil: nothing
-	gapAfter int64    // the revision after which events seem to be compacted
-	pending  *pending // received, but not archived
-	sent     []string // checksums of the headers of objects that may be in the store, because a request has failed
-	flushAt  time.Time
-	retry    backoff         // of the store
-	yields   backoff         // to another writer
-	leases   leases          // whose TTL is in the archive, or in pending
-	ttls     map[int64]int64 // of leases in events that are not in pending yet
-	began    int64           // revision of the cluster when it was asked last: from then on the watch delivers what is new
-	asked    time.Time       // when that request began
-	told     time.Time       // and when it ended
-	missed   int64           // a second in Unix time: what the watch had not delivered then was written after it began
-	heard    time.Time       // when a watch last delivered a new revision
-	listed   listing
-	isFinal  bool // the source is a stopped server, see [State.Final]
+	head              head
+	others            *recentHistory // what other writers have added, and the cluster has not been compared with; nil: nothing
+	gapAfter          int64          // the revision after which events seem to be compacted
+	pending           *pending       // received, but not archived
+	sent              []string       // checksums of the headers of objects that may be in the store, because a request has failed
+	flushAt           time.Time
+	retry             backoff         // of the store
+	yields            backoff         // to another writer
+	leases            leases          // whose TTL is in the archive, or in pending
+	ttls              map[int64]int64 // of leases in events that are not in pending yet
+	clusterRevision   int64           // revision of the cluster when it was asked last: from then on the watch delivers what is new
+	revisionReadStart time.Time       // when that request began
+	revisionReadEnd   time.Time       // and when it ended
+	undeliveredSince  int64           // a second in Unix time: what the watch had not delivered then was written after it began
+	lastDelivery      time.Time       // when a watch last delivered a new revision
+	listed            listing
+	isFinal           bool // the source is a stopped server, see [State.Final]
 	backlog
 }
 
@@ -152,10 +152,10 @@ func (w *Writer) follow(ctx context.Context) error {
 		return w.giveUp(ctx, err)
 	}
 	last := w.received()
-	s := &session{Writer: w, compare: w.tail(), isCopy: w.needsCopy(r, last)}
+	s := &session{Writer: w, wantTail: w.tail(), isCopy: w.needsCopy(r, last)}
 	from := last
-	if s.compare == "" || w.phase == proven {
-		s.compare = ""
+	if s.wantTail == "" || w.phase == proven {
+		s.wantTail = ""
 		from++ // else it receives the last revision again, to compare
 		w.become(streaming)
 	}
@@ -232,7 +232,7 @@ func (w *Writer) received() int64 {
 func (w *Writer) complete() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	second := max(w.head.complete, w.level.Unix())
+	second := max(w.head.complete, w.caughtUpAt.Unix())
 	if w.pending != nil {
 		second = max(second, w.pending.complete)
 	}
@@ -251,8 +251,8 @@ func (w *Writer) nothingFollowed(asked time.Time) int64 {
 // expect notes which revision the cluster had when it was asked. If no watch has delivered it yet, it
 // was written between the last moment at which the writer was complete and now.
 func (w *Writer) expect(revision int64, asked, told time.Time) {
-	w.missed = w.complete()
-	w.began, w.asked, w.told = revision, asked, told
+	w.undeliveredSince = w.complete()
+	w.clusterRevision, w.revisionReadStart, w.revisionReadEnd = revision, asked, told
 }
 
 // toCompare is how long a watch may take to deliver the revision that it begins with. etcd reads all
@@ -262,15 +262,15 @@ const toCompare = stalledAfter
 // session is one watch.
 type session struct {
 	*Writer
-	watch   Watch
-	isCopy  bool      // the watch reads a copy of the database
-	compare string    // what the first revision must be
-	looked  time.Time // when the watch was last read
-	delayed bool      // what it delivered then may have waited for longer than prompt
+	watch    Watch
+	isCopy   bool      // the watch reads a copy of the database
+	wantTail string    // what the first revision must be
+	lastRead time.Time // when the watch was last read
+	delayed  bool      // what it delivered then may have waited for longer than prompt
 }
 
 func (s *session) run(ctx context.Context) error {
-	if last := s.received(); last >= s.began && s.compare == "" {
+	if last := s.received(); last >= s.clusterRevision && s.wantTail == "" {
 		if err := s.caughtUp(ctx); err != nil {
 			return err
 		}
@@ -280,7 +280,7 @@ func (s *session) run(ctx context.Context) error {
 		if s.pending != nil {
 			wait = s.flushAt.Sub(s.Clock.Now())
 		}
-		if s.compare != "" {
+		if s.wantTail != "" {
 			wait = max(wait, toCompare)
 		}
 		if wait > 0 {
@@ -294,7 +294,7 @@ func (s *session) run(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if s.compare != "" {
+			if s.wantTail != "" {
 				last := s.received()
 				return fmt.Errorf("%w: revision %d is missing", errDiverged, last)
 			}
@@ -327,10 +327,10 @@ func (s *session) isFlushDue() bool {
 // next reads the watch. Its events wait while the store is slow, or while this process does not run.
 func (s *session) next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event, error) {
 	began := s.Clock.Now()
-	wasBusy := !s.looked.IsZero() && began.Sub(s.looked) > prompt
+	wasBusy := !s.lastRead.IsZero() && began.Sub(s.lastRead) > prompt
 	list, err := s.watch.Next(ctx, wait)
-	s.looked = s.Clock.Now()
-	took := s.looked.Sub(began)
+	s.lastRead = s.Clock.Now()
+	took := s.lastRead.Sub(began)
 	queued, paused := wasBusy && took < prompt/2, took > wait+prompt/2
 	s.delayed = queued || paused
 	return list, err
@@ -342,7 +342,7 @@ func (s *session) stalled() bool {
 	recent := s.Clock.Now().Add(-stalledAfter)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.ahead.Revision > last && s.aheadAt.Before(recent) && s.heard.Before(recent)
+	return s.ahead.Revision > last && s.aheadAt.Before(recent) && s.lastDelivery.Before(recent)
 }
 
 // prompt is how late a watch may deliver a revision that counts as written when it was received.
@@ -360,7 +360,7 @@ func (s *session) caughtUp(ctx context.Context) error {
 // written meanwhile is late too. If the response came in a later second than the question, the last
 // revision has no exact moment until the cluster is asked again.
 func (s *session) wasPrompt() bool {
-	return s.Clock.Now().Sub(s.asked) < prompt && s.asked.Unix() == s.told.Unix()
+	return s.Clock.Now().Sub(s.revisionReadStart) < prompt && s.revisionReadStart.Unix() == s.revisionReadEnd.Unix()
 }
 
 // ask notes what the cluster has now.
@@ -382,23 +382,23 @@ func (s *session) late(now time.Time) bool {
 	last := s.received()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.ahead.Revision > max(last, s.began) && now.Sub(s.aheadAt) > prompt
+	return s.ahead.Revision > max(last, s.clusterRevision) && now.Sub(s.aheadAt) > prompt
 }
 
 // markOf returns when a revision was written that was received now, and the second after whose
 // beginning all later ones were written.
 func (s *session) markOf(revision int64, now time.Time) (m Mark, complete int64) {
-	if revision > s.began {
+	if revision > s.clusterRevision {
 		return Mark{Second: now.Unix(), Revision: revision}, now.Unix()
 	}
-	m = Mark{Second: s.told.Unix(), Revision: revision}
-	if s.missed < m.Second {
-		m.After = s.missed
+	m = Mark{Second: s.revisionReadEnd.Unix(), Revision: revision}
+	if s.undeliveredSince < m.Second {
+		m.After = s.undeliveredSince
 	}
-	if revision < s.began {
-		return m, s.missed
+	if revision < s.clusterRevision {
+		return m, s.undeliveredSince
 	}
-	return m, s.nothingFollowed(s.asked)
+	return m, s.nothingFollowed(s.revisionReadStart)
 }
 
 // add checks that no revision is missing, and keeps the events for the next object.
@@ -410,13 +410,13 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 	// The cluster is asked only after these events are kept: it may be lost by now.
 	newest := list[len(list)-1].GetKv().GetModRevision()
 	restIsLate := func() { s.expect(newest, time.Unix(s.complete(), 0), now) }
-	if newest > s.began && (s.delayed || s.late(now)) {
+	if newest > s.clusterRevision && (s.delayed || s.late(now)) {
 		restIsLate()
 	}
 	for len(list) > 0 {
 		var err error
 		switch revision, last := list[0].GetKv().GetModRevision(), s.received(); {
-		case s.compare != "" && revision == last:
+		case s.wantTail != "" && revision == last:
 			list, err = s.compareFirst(ctx, list)
 		case revision != last+1:
 			err = fmt.Errorf("revision %d came after %d: %w", revision, last, errRevisionGap)
@@ -426,16 +426,16 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 		if err != nil {
 			return err
 		}
-		if s.compare != "" {
-			s.compare = ""
+		if s.wantTail != "" {
+			s.wantTail = ""
 			s.become(streaming)
 		}
-		if revision := s.received(); revision == s.began && revision < newest && !s.wasPrompt() {
+		if revision := s.received(); revision == s.clusterRevision && revision < newest && !s.wasPrompt() {
 			restIsLate()
 		}
 	}
 	clear(s.ttls)
-	if newest == s.began {
+	if newest == s.clusterRevision {
 		return s.caughtUp(ctx)
 	}
 	return nil
@@ -443,8 +443,8 @@ func (s *session) add(ctx context.Context, list []*mvccpb.Event) error {
 
 // compareFirst compares the first revision of a list with the archive's last, and returns the others.
 func (s *session) compareFirst(ctx context.Context, list []*mvccpb.Event) ([]*mvccpb.Event, error) {
-	first, rest, err := takeTrace(ctx, s.watch, list)
-	if err == nil && first.sum != s.compare {
+	first, rest, err := takeDigest(ctx, s.watch, list)
+	if err == nil && first.sum != s.wantTail {
 		err = fmt.Errorf("%w: revision %d differs", errDiverged, first.revision)
 	}
 	return rest, err
@@ -469,7 +469,7 @@ func (s *session) keepFirst(ctx context.Context, list []*mvccpb.Event, now time.
 		return nil, err
 	}
 	s.pending.complete = complete
-	s.heard = now
+	s.lastDelivery = now
 	return rest, nil
 }
 
@@ -581,7 +581,7 @@ func (w *Writer) flush(ctx context.Context) error {
 	w.yields.reset()
 	w.sent = nil
 	w.moveHead(head{first: p.first, last: p.last, since: w.head.since, sum: o.sum(), tail: h.Tail, complete: h.complete(), size: p.plain})
-	if w.head.last < w.began {
+	if w.head.last < w.clusterRevision {
 		now = time.Time{} // still catching up
 	}
 	w.publish(now)
@@ -616,7 +616,7 @@ func (s *session) finish(ctx context.Context) error {
 func (w *Writer) advance(ctx context.Context) error {
 	for {
 		if w.others == nil {
-			w.others = &trail{}
+			w.others = &recentHistory{}
 		}
 		name := eventsName(w.folder, w.head.last+1)
 		var end head
@@ -651,7 +651,7 @@ func (w *Writer) keepRest() error {
 	}
 	w.pending = nil
 	defer p.Close()
-	var own trail
+	var own recentHistory
 	err := p.revisions(func(r Revision) error {
 		if r.Revision <= w.head.last {
 			return own.add(r)

@@ -198,7 +198,7 @@ func (w *Writer) takeAtGap(ctx context.Context, state State) (tried bool, err er
 		return false, nil
 	}
 	// It gets the time of the next snapshot, so that times and revisions have the same order.
-	u := upload{of: state, folder: folder, dir: keptDir, why: "the changes after a gap need one", began: w.Clock.Now(), at: next.Time}
+	u := upload{before: state, folder: folder, dir: keptDir, why: "the changes after a gap need one", began: w.Clock.Now(), at: next.Time}
 	if _, err = w.Etcd.KeyAt(ctx, "\x00", revision); err == nil { // much cheaper than an unusable snapshot
 		u.Database, err = w.Etcd.SnapshotAt(ctx, revision)
 	}

@@ -47,7 +47,7 @@ func (w *Writer) become(next phase) {
 // reading is a state of the cluster, and when it was read.
 type reading struct {
 	State
-	asked, told time.Time
+	requested, responded time.Time
 }
 
 func (w *Writer) readState(ctx context.Context) (reading, error) {
@@ -88,7 +88,7 @@ func (w *Writer) resume(ctx context.Context) (reading, error) {
 				return r, err
 			}
 		}
-		w.expect(r.Revision, r.asked, r.told)
+		w.expect(r.Revision, r.requested, r.responded)
 		w.publish(time.Time{})
 		return r, nil
 	}
@@ -120,7 +120,7 @@ func (w *Writer) verify(ctx context.Context, r reading) error {
 			return nil
 		}
 	}
-	w.observe(r.State, r.asked)
+	w.observe(r.State, r.requested)
 	switch last := w.received(); {
 	case r.Final && r.Revision <= last:
 		w.publish(time.Time{})
@@ -147,7 +147,7 @@ func (w *Writer) recordGap(ctx context.Context, r reading) error {
 		w.gapAfter = 0
 		return nil
 	}
-	complete := w.nothingFollowed(r.asked)
+	complete := w.nothingFollowed(r.requested)
 	if until < r.Revision {
 		complete = max(w.complete(), 1) // 0 would mean that the rest is written later
 	}

@@ -233,7 +233,8 @@ func newPlan(ctx context.Context, store Store, target Target, complete bool) (*P
 	}
 	p := &Plan{Store: store, Folder: folder, lastEvent: end.last, Newest: max(end.last, snapshots[len(snapshots)-1].Revision)}
 	if target.Revision > p.Newest {
-		return nil, absent{fmt.Errorf("revision %d is not in the archive, which ends at %d", target.Revision, p.Newest)}
+		err := fmt.Errorf("revision %d is not in the archive, which ends at %d", target.Revision, p.Newest)
+		return nil, absentError{err}
 	}
 	next := int64(math.MaxInt64) // of the first snapshot that is too new
 	for _, s := range snapshots {
@@ -244,7 +245,7 @@ func newPlan(ctx context.Context, store Store, target Target, complete bool) (*P
 		p.Base = s
 	}
 	if p.Base.Name == "" {
-		return nil, absent{earlierError{snapshots[0], target.Time.IsZero()}}
+		return nil, absentError{earlierError{snapshots[0], target.Time.IsZero()}}
 	}
 	if target.Revision > 0 {
 		next = target.Revision + 1
@@ -287,13 +288,13 @@ func (e earlierError) remedy() string {
 	return "choose a later time; the earliest is --at '" + utc(e.oldest.Time) + "'"
 }
 
-// absent marks an error that says that the archive lacks the target.
-type absent struct{ error }
+// absentError marks an error that says that the archive lacks the target.
+type absentError struct{ error }
 
-func (a absent) Unwrap() error { return a.error }
+func (a absentError) Unwrap() error { return a.error }
 
 // LacksTarget reports whether [NewPlan] has failed because the wanted point is not archived.
-func LacksTarget(err error) bool { return errors.As(err, &absent{}) }
+func LacksTarget(err error) bool { return errors.As(err, &absentError{}) }
 
 // ErrAmbiguous is returned by [NewPlan] if several clusters were archived at the same time, here
 // or in a copy of the archive.
@@ -409,9 +410,9 @@ func (p *Plan) reaches(revision int64) error {
 	case revision == 0 || p.Revision == revision:
 		return nil
 	case p.Gap || p.lastEvent >= revision:
-		return absent{fmt.Errorf("the archive lacks revision %d: between %d and the next snapshot there is a gap", revision, p.Revision)}
+		return absentError{fmt.Errorf("the archive lacks revision %d: between %d and the next snapshot there is a gap", revision, p.Revision)}
 	default:
-		return absent{fmt.Errorf("the archive does not reach revision %d yet, only %d", revision, p.Revision)}
+		return absentError{fmt.Errorf("the archive does not reach revision %d yet, only %d", revision, p.Revision)}
 	}
 }
 

@@ -47,15 +47,15 @@ const (
 	watchBatch = 1000
 )
 
-// trail is what the archive says about its last revisions.
-type trail struct {
-	revisions []trace
+// recentHistory is what the archive says about its last revisions.
+type recentHistory struct {
+	revisions []revisionDigest
 	keys      []*mvccpb.KeyValue // that were changed last; see digest
 	sum       hash.Hash          // of the parts of the last revision
 }
 
-// trace identifies the events of a revision.
-type trace struct {
+// revisionDigest identifies the events of a revision.
+type revisionDigest struct {
 	revision int64
 	sum      string
 	deletes  bool
@@ -63,17 +63,17 @@ type trace struct {
 }
 
 // read adds an object, and returns the end of the archive after it.
-func (t *trail) read(ctx context.Context, r *request) (head, error) {
+func (t *recentHistory) read(ctx context.Context, r *request) (head, error) {
 	if r.err != nil {
 		if errors.Is(r.err, ErrDamaged) {
-			*t = trail{}
+			*t = recentHistory{}
 		}
 		return head{}, r.err
 	}
 	h := &r.header
 	end := head{first: h.First, last: h.Last, since: h.Since, sum: r.sum, tail: h.Tail, complete: h.complete()}
 	if h.Gap {
-		*t = trailOf(h)
+		*t = recentHistoryOf(h)
 		return end, nil
 	}
 	_, err := r.read(h.First-1, h.Last, func(part Revision) error {
@@ -85,21 +85,21 @@ func (t *trail) read(ctx context.Context, r *request) (head, error) {
 	if err == nil || errors.Is(err, errInterrupted) || ctx.Err() != nil {
 		return end, err
 	}
-	*t = trailOf(h) // its events are damaged, which is reported elsewhere
+	*t = recentHistoryOf(h) // its events are damaged, which is reported elsewhere
 	return end, nil
 }
 
-// trailOf returns what a header alone says about the last revision.
-func trailOf(h *EventsHeader) (t trail) {
+// recentHistoryOf returns what a header alone says about the last revision.
+func recentHistoryOf(h *EventsHeader) (t recentHistory) {
 	if h.Tail != "" {
-		t.revisions = []trace{{revision: h.Last, sum: h.Tail}}
+		t.revisions = []revisionDigest{{revision: h.Last, sum: h.Tail}}
 	}
 	return t
 }
 
-func (t *trail) add(r Revision) error {
+func (t *recentHistory) add(r Revision) error {
 	if r.offset == 0 {
-		t.revisions, t.sum = append(t.revisions, trace{revision: r.Revision}), sha256.New()
+		t.revisions, t.sum = append(t.revisions, revisionDigest{revision: r.Revision}), sha256.New()
 	}
 	err := t.revisions[len(t.revisions)-1].add(t.sum, r.Events)
 	if len(t.revisions) == 2*comparedRevisions {
@@ -112,8 +112,8 @@ func (t *trail) add(r Revision) error {
 	return err
 }
 
-// agrees returns [errDiverged] if a revision differs that both trails have.
-func (t *trail) agrees(other *trail) error {
+// agrees returns [errDiverged] if a revision differs that both histories have.
+func (t *recentHistory) agrees(other *recentHistory) error {
 	sums := map[int64]string{}
 	for _, one := range t.revisions {
 		sums[one.revision] = one.sum
@@ -126,16 +126,18 @@ func (t *trail) agrees(other *trail) error {
 	return nil
 }
 
-// takeTrace is [takeRevision] for the trace of that revision.
-func takeTrace(ctx context.Context, watch Watch, list []*mvccpb.Event) (first trace, rest []*mvccpb.Event, err error) {
+// takeDigest is [takeRevision] for the digest of that revision.
+func takeDigest(
+	ctx context.Context, watch Watch, list []*mvccpb.Event,
+) (first revisionDigest, rest []*mvccpb.Event, err error) {
 	first.revision = list[0].GetKv().GetModRevision()
 	sum := sha256.New()
 	rest, err = takeRevision(ctx, watch, list, func(part []*mvccpb.Event) error { return first.add(sum, part) })
 	return first, rest, err
 }
 
-// add adds events to a trace, and to its checksum.
-func (t *trace) add(sum hash.Hash, events []*mvccpb.Event) error {
+// add adds events to a digest, and to its checksum.
+func (t *revisionDigest) add(sum hash.Hash, events []*mvccpb.Event) error {
 	records, err := encode(events)
 	sum.Write(records)
 	t.sum = hex.EncodeToString(sum.Sum(nil))
@@ -154,8 +156,8 @@ func digest(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 
 // sameEvents returns how many archived changes match the cluster, whose current revision is until.
 // It skips compacted revisions.
-func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
-	list := slices.DeleteFunc(slices.Clone(t.revisions), func(one trace) bool { return one.revision > until })
+func (t *recentHistory) sameEvents(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
+	list := slices.DeleteFunc(slices.Clone(t.revisions), func(one revisionDigest) bool { return one.revision > until })
 	cheap := cheapToWatch(list, until)
 	if len(cheap) < len(list) {
 		if same, err = t.sameVersions(ctx, etcd, until); err != nil {
@@ -177,7 +179,7 @@ func (t *trail) sameEvents(ctx context.Context, etcd Etcd, until int64) (same in
 }
 
 // watchAgain compares revisions with those that a watch delivers.
-func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err error) {
+func watchAgain(ctx context.Context, etcd Etcd, list []revisionDigest) (same int, err error) {
 	watch, err := etcd.Watch(ctx, list[0].revision)
 	if err != nil {
 		return 0, fmt.Errorf("watch the cluster: %w", err)
@@ -198,8 +200,8 @@ func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err err
 			return same, errStalled
 		}
 		for len(events) > 0 && len(list) > 0 {
-			var got trace
-			if got, events, err = takeTrace(ctx, watch, events); err != nil {
+			var got revisionDigest
+			if got, events, err = takeDigest(ctx, watch, events); err != nil {
 				return same, err
 			}
 			for ; len(list) > 0 && list[0].revision <= got.revision; list = list[1:] {
@@ -218,7 +220,7 @@ func watchAgain(ctx context.Context, etcd Etcd, list []trace) (same int, err err
 }
 
 // lastChanges returns the keys that were changed last up to a revision, and their last change.
-func (t *trail) lastChanges(until int64) (names []string, last map[string]*mvccpb.KeyValue) {
+func (t *recentHistory) lastChanges(until int64) (names []string, last map[string]*mvccpb.KeyValue) {
 	last = map[string]*mvccpb.KeyValue{}
 	for _, kv := range t.keys {
 		if kv.GetModRevision() > until {
@@ -234,7 +236,7 @@ func (t *trail) lastChanges(until int64) (names []string, last map[string]*mvccp
 
 // sameKeys compares the keys that were changed last before a revision. It returns up to which revision
 // the unchanged ones show a common history, or 0.
-func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int64, err error) {
+func (t *recentHistory) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int64, err error) {
 	names, last := t.lastChanges(until)
 	if len(names) == 0 {
 		return 0, nil
@@ -265,7 +267,7 @@ func (t *trail) sameKeys(ctx context.Context, etcd Etcd, until int64) (same int6
 type end struct {
 	folder string
 	head
-	trail
+	recentHistory
 	snapshots []Snapshot
 	volume    volume
 	// isEndUnproven is set if the cluster has older keys or an older snapshot, and nothing is left that
@@ -401,24 +403,24 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 	return false, errUnproven
 }
 
-// passed is a folder that the search has passed over.
-type passed struct {
+// skippedFolder is a folder that the search has passed over.
+type skippedFolder struct {
 	folder string
 	why    error
 }
 
-// found is what the search for the folder of a cluster has found.
-type found struct {
-	own     *end     // the folder that has the history of the cluster; nil: there is none
-	near    *end     // else the newest with a part of it: it may be damaged
-	folders []string // all that the archive has
-	newest  string   // of all folders with the ID of the cluster
-	reason  error    // why the newest is not the one
-	latest  *end     // the newest folder's end
-	others  []passed // the folders that have another history, or may have
+// folderSearch is what the search for the folder of a cluster has found.
+type folderSearch struct {
+	own     *end            // the folder that has the history of the cluster; nil: there is none
+	near    *end            // else the newest with a part of it: it may be damaged
+	folders []string        // all that the archive has
+	newest  string          // of all folders with the ID of the cluster
+	reason  error           // why the newest is not the one
+	latest  *end            // the newest folder's end
+	others  []skippedFolder // the folders that have another history, or may have
 }
 
-func find(ctx context.Context, store Store, etcd Etcd, cluster uint64, depth int) (f found, err error) {
+func find(ctx context.Context, store Store, etcd Etcd, cluster uint64, depth int) (f folderSearch, err error) {
 	folders, err := store.Folders(ctx)
 	if err != nil {
 		return f, fmt.Errorf("list the archive: %w", err)
@@ -445,7 +447,7 @@ func find(ctx context.Context, store Store, etcd Etcd, cluster uint64, depth int
 		if f.reason == nil {
 			f.reason = err
 		}
-		f.others = append(f.others, passed{folder, err}) // damage at its end can hide that it is another history
+		f.others = append(f.others, skippedFolder{folder, err}) // damage at its end can hide that it is another history
 		if near && f.near == nil {
 			f.near = e
 		}
@@ -454,7 +456,7 @@ func find(ctx context.Context, store Store, etcd Etcd, cluster uint64, depth int
 }
 
 // none says why no folder has the history of the cluster.
-func (f *found) none(cluster uint64) error {
+func (f *folderSearch) none(cluster uint64) error {
 	if f.reason != nil {
 		return fmt.Errorf("%w of this cluster in %s: %w", ErrEmpty, f.newest, f.reason)
 	}

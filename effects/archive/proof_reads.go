@@ -18,7 +18,7 @@ const (
 )
 
 // cheapToWatch returns the suffix of list that is within these limits. now is the current revision.
-func cheapToWatch(list []trace, now int64) []trace {
+func cheapToWatch(list []revisionDigest, now int64) []revisionDigest {
 	memory := int64(0)
 	for i, one := range slices.Backward(list) {
 		if memory += one.memory; memory > watchedMemory || now-one.revision > defaultMaxBehind {
@@ -30,7 +30,7 @@ func cheapToWatch(list []trace, now int64) []trace {
 
 // sameVersions returns how many of the last changes of keys the cluster has too. It leaves out what
 // the cluster has compacted.
-func (t *trail) sameVersions(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
+func (t *recentHistory) sameVersions(ctx context.Context, etcd Etcd, until int64) (same int, err error) {
 	var differs error
 	names, last := t.lastChanges(until)
 	for _, name := range names {

@@ -48,7 +48,7 @@ func TestTrail_ComparesWithoutExpensiveWatch(t *testing.T) {
 		"the key was not deleted":   {deletes, versionsOnly{at: at{9: version("a")}}, 9, 0, errDiverged},
 		"the key has never existed": {deletes, versionsOnly{}, 9, 0, nil},
 	} {
-		var archived trail
+		var archived recentHistory
 		archived.add(Revision{Revision: 9, Events: c.archived})
 		if same, err := archived.sameEvents(t.Context(), c.cluster, c.now); same != c.same || !errors.Is(err, c.err) {
 			t.Errorf("%s: %d are the same, %v", name, same, err)

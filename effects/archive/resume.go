@@ -104,7 +104,7 @@ func (w *Writer) tailOf(ctx context.Context, r reading, revision int64) string {
 	if err != nil || len(list) == 0 || list[0].GetKv().GetModRevision() != revision {
 		return ""
 	}
-	one, _, err := takeTrace(ctx, watch, list)
+	one, _, err := takeDigest(ctx, watch, list)
 	if err != nil || one.deletes { // see watchAgain
 		return ""
 	}
@@ -118,7 +118,7 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 		return err
 	}
 	w.mu.Lock()
-	w.known = f.folders
+	w.knownFolders = f.folders
 	w.mu.Unlock()
 	if errors.Is(f.reason, errDiverged) {
 		if err := w.confirmHistory(ctx); err != nil {
@@ -133,7 +133,8 @@ func (w *Writer) locate(ctx context.Context, cluster uint64) error {
 	// A member that was forced shares the older keys too. So they suffice only for a writer that has
 	// followed this cluster in that folder.
 	if e := f.own; w.Exclusive && e != nil && e.isEndUnproven && e.folder != w.folder {
-		f.own, f.reason, f.others = nil, cmp.Or(f.reason, errUnproven), append(f.others, passed{e.folder, errUnproven})
+		f.own, f.reason = nil, cmp.Or(f.reason, errUnproven)
+		f.others = append(f.others, skippedFolder{e.folder, errUnproven})
 	}
 	if w.Exclusive { // before the first object of the next folder, after which no search comes here
 		if err := noteFolders(ctx, w.Store, f.others); err != nil {
@@ -214,10 +215,10 @@ func (w *Writer) enter(ctx context.Context, cluster uint64, e *end) error {
 		w.gapAfter, w.backlog = 0, backlog{}
 		w.facts = Facts{Folder: e.folder}
 		w.gaps = gapWatch{}
-		w.gone = deletion{}
+		w.lastDeletion = deletion{}
 	}
 	w.phase, w.cluster, w.folder, w.head, w.newest = proven, cluster, e.folder, e.head, newest
-	w.level, w.ahead = time.Time{}, State{}
+	w.caughtUpAt, w.ahead = time.Time{}, State{}
 	w.volume = e.volume.after(newest.Revision)
 	return nil
 }

@@ -80,7 +80,7 @@ func (w *Writer) takeIfDue(ctx context.Context, state State) (tried bool, err er
 		return false, nil
 	}
 	w.mu.Lock()
-	lost, gone := w.lost(), w.gone
+	lost, gone := w.lost(), w.lastDeletion
 	w.mu.Unlock()
 	if err := w.take(ctx, state, why, dir); err != nil || !lost {
 		return true, err
@@ -103,14 +103,14 @@ func (w *Writer) due(state State) (why, dir string) {
 	case state.Revision < w.facts.Revision:
 		return "", "" // others have written more after this server has stopped, or the cluster has lost revisions and continues in a new folder
 	case w.lost():
-		return w.gone.String(), keptDir
+		return w.lastDeletion.String(), keptDir
 	case kept.Name == "":
 		return "there is none", keptDir
 	case kept.Revision+1 < w.facts.Since:
 		return "revisions are missing since the last one", keptDir
 	case state.supersedes(w.newest.auth) && state.AuthEnabled != w.newest.auth.enabled:
 		return "authentication was enabled or disabled", keptDir // immediately, or a restored cluster could lack authentication
-	case state.supersedes(w.newest.auth) && !now.Before(w.rest):
+	case state.supersedes(w.newest.auth) && !now.Before(w.noSnapshotUntil):
 		return "users or roles have changed", keptDir
 	case state.Final && state.Revision > kept.Revision:
 		return "the cluster may be idle for longer than changes are kept", keptDir
@@ -123,7 +123,7 @@ func (w *Writer) due(state State) (why, dir string) {
 			return "the last one is old", keptDir
 		}
 		return "the last one is old", hourlyDir
-	case w.isOutweighed() && !now.Before(w.rest) && w.problems[ofEvents] == nil:
+	case w.isOutweighed() && !now.Before(w.noSnapshotUntil) && w.problems[ofEvents] == nil:
 		return "a restore would replay many changes", hourlyDir
 	}
 	return "", ""
@@ -228,13 +228,13 @@ func (w *Writer) take(ctx context.Context, state State, why, dir string) error {
 	if db.Revision < state.Revision {
 		return fmt.Errorf("take a snapshot: the member is at revision %d, and the cluster at %d", db.Revision, state.Revision)
 	}
-	return w.store(ctx, upload{Database: db, of: state, folder: folder, dir: dir, why: why, began: began})
+	return w.store(ctx, upload{Database: db, before: state, folder: folder, dir: dir, why: why, began: began})
 }
 
 // upload is a snapshot on its way to the store.
 type upload struct {
 	Database
-	of               State // the cluster before the snapshot
+	before           State // the cluster before the snapshot
 	folder, dir, why string
 	began            time.Time
 	at               time.Time // for the name and the header; zero: when the snapshot is complete
@@ -242,7 +242,7 @@ type upload struct {
 
 // store writes a snapshot that was taken.
 func (w *Writer) store(ctx context.Context, u upload) error {
-	db, state, folder := u.Database, u.of, u.folder
+	db, state, folder := u.Database, u.before, u.folder
 	// The response does not say from which cluster it is.
 	if now, err := w.Etcd.State(ctx); err != nil {
 		return fmt.Errorf("read the state of the cluster: %w", err)
@@ -291,7 +291,7 @@ func (w *Writer) store(ctx context.Context, u upload) error {
 	}
 	took := w.Clock.Now().Sub(u.began)
 	w.mu.Lock()
-	w.rest = w.Clock.Now().Add(10 * took) // an operator may add a thousand users one by one
+	w.noSnapshotUntil = w.Clock.Now().Add(10 * took) // an operator may add a thousand users one by one
 	w.mu.Unlock()
 	w.Log.Info().Int64("revision", db.Revision).Int64("bytes", o.Size()).Dur("took", took).Msgf("archive: wrote a full snapshot, because %s", u.why)
 	return w.learn(ctx)
@@ -301,7 +301,7 @@ func (w *Writer) store(ctx context.Context, u upload) error {
 // lowest revision, so a snapshot that precedes the first one repeats the list.
 func (w *Writer) knownAtFirst(ctx context.Context, revision int64) (string, error) {
 	w.mu.Lock()
-	first, known := w.newest.firstFrom(0), w.known
+	first, known := w.newest.firstFrom(0), w.knownFolders
 	w.mu.Unlock()
 	switch {
 	case first.Name == "":

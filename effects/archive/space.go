@@ -87,7 +87,7 @@ func LeavingSpace(file *os.File) io.Writer { return &Spool{file: file} }
 func CopyToStage(file *os.File, database io.Reader) error {
 	const largest = 64 << 30 // far above any quota: a compressed file may never end
 	size := int64(0)
-	in := io.TeeReader(database, steps(func(n int) { size += int64(n) }))
+	in := io.TeeReader(database, writeCounter(func(n int) { size += int64(n) }))
 	written, err := io.Copy(LeavingSpace(file), in)
 	if !errors.Is(err, errNoSpace) {
 		return err

@@ -33,17 +33,19 @@ func WhileMoving(ctx context.Context, stall time.Duration, transfer func(context
 }
 
 // ReaderAt returns the content of an upload, whose reads are progress.
-func (m Movement) ReaderAt(content io.ReaderAt) io.ReaderAt { return moving{content, m} }
+func (m Movement) ReaderAt(content io.ReaderAt) io.ReaderAt { return progressReader{content, m} }
 
 // Writer returns the destination of a download, whose writes are progress.
-func (m Movement) Writer(to io.Writer) io.Writer { return io.MultiWriter(to, steps(func(int) { m() })) }
+func (m Movement) Writer(to io.Writer) io.Writer {
+	return io.MultiWriter(to, writeCounter(func(int) { m() }))
+}
 
-type moving struct {
+type progressReader struct {
 	content io.ReaderAt
 	moved   Movement
 }
 
-func (m moving) ReadAt(p []byte, at int64) (int, error) {
+func (m progressReader) ReadAt(p []byte, at int64) (int, error) {
 	defer m.moved()
 	return m.content.ReadAt(p, at)
 }

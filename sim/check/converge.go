@@ -490,7 +490,7 @@ func (q *Quiet) reported() bool {
 		if n.Daemon.Agent != nil && n.Daemon.Agent.State() != states.Leaving {
 			in, _ := q.world.Cloud.Instance(n.ID)
 			runs = runs || q.world.Time().Sub(in.LaunchedAt) >= reportTime
-			if n.Daemon.Reports {
+			if n.Daemon.HasReports {
 				return true
 			}
 		}

@@ -193,7 +193,8 @@ func (v *Survey) goesWell(n count) bool {
 		return n.healthy >= max(n.voters, n.wanted)-1
 	}
 	isUnsure := func(m Member) bool { return m.votes() && m.Health.Is != states.Yes && !v.isChanging(m.Instance) }
-	return v.trouble() == nil && !slices.ContainsFunc(v.Members, isUnsure) && (len(v.found) > 0 || v.rollout() != nil)
+	return v.firstUnexpected() == nil && !slices.ContainsFunc(v.Members, isUnsure) &&
+		(len(v.found) > 0 || v.rollout() != nil)
 }
 
 // upgradeProgress says who changes its etcd. It is empty if every instance runs the version that it should.

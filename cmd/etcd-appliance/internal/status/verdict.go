@@ -23,8 +23,8 @@ type Verdict struct {
 	// What to do about it.
 	Remedy *Remedy `json:"remedy,omitempty"`
 
-	names states.Report // the problem that it names
-	kind  verdictKind
+	namedReport states.Report // the problem that it names
+	kind        verdictKind
 }
 
 // verdictKind is where the title of a verdict comes from.
@@ -54,16 +54,16 @@ var severe = []states.Code{
 // unformed lists the reports that are as severe if there is no cluster. Otherwise only the instance that reports them has none.
 var unformed = []states.Code{states.BootstrapStuck, states.BootstrapBlocked, states.ClusterNotFormed}
 
-// electing is how long a cluster may be without a leader before its quorum counts as lost. An election takes a few times the election timeout of
+// electionGrace is how long a cluster may be without a leader before its quorum counts as lost. An election takes a few times the election timeout of
 // one second.
-const electing = 10 * time.Second
+const electionGrace = 10 * time.Second
 
 // problem is something that is wrong.
 type problem struct {
 	Instance string // whose daemon reports it; empty if the survey has found it
 	states.Report
-	about  string // the instance whose log explains a report that the survey has made
-	listed bool   // the table of members shows it too
+	logInstance string // the instance whose log explains a report that the survey has made
+	isInTable   bool   // the table of members shows it too
 	// ofMembers says that a roll has it most of the time, and that only the leader's daemon can judge it alone.
 	ofMembers bool
 	// isExpected says that it is a step of the change in progress.
@@ -101,7 +101,7 @@ func (v *Survey) verdict() Verdict {
 // attribute says whose report a verdict names, where a reader would take it for the cluster's, or
 // for that of another instance.
 func (v *Survey) attribute(verdict *Verdict, c count) {
-	i := slices.IndexFunc(v.found, func(p problem) bool { return p.Code != "" && p.Report == verdict.names })
+	i := slices.IndexFunc(v.found, func(p problem) bool { return p.Code != "" && p.Report == verdict.namedReport })
 	if i < 0 || v.found[i].Instance == "" {
 		return
 	}
@@ -129,7 +129,7 @@ func (v *Survey) condition(c count) Verdict {
 	case c.voters == 0 && first == nil && v.isSlowToStart():
 		return Verdict{Grade: Warn, Title: "No cluster yet", Cause: "This instance has found no member that serves clients. " + sentence(v.Here.Why)}
 	case c.voters == 0 && first == nil:
-		return Verdict{Grade: Busy, Title: beginning(v.Here.State), Cause: sentence(v.Here.Why)}
+		return Verdict{Grade: Busy, Title: startupTitle(v.Here.State), Cause: sentence(v.Here.Why)}
 	case v.migrating() > 0 && first == nil && c.healthy == c.voters && (c.voters < c.wanted || len(v.found) == 0):
 		return v.migrationVerdict(c)
 	case v.migrating() == 0 && c.voters > 0 && first == nil && v.goesWell(c):
@@ -137,17 +137,17 @@ func (v *Survey) condition(c count) Verdict {
 	case c.voters > 0 && c.healthy+c.unknown() < c.wanted:
 		degraded := Verdict{Grade: Warn, Title: "Degraded", Cause: c.String()}
 		if first != nil {
-			degraded.Cause, degraded.Report, degraded.names = sentence(first.Text)+" "+degraded.Cause, first.Code, *first
+			degraded.Cause, degraded.Report, degraded.namedReport = sentence(first.Text)+" "+degraded.Cause, first.Code, *first
 		}
 		return degraded
 	case first != nil:
 		return reported(Warn, *first)
-	case v.trouble() != nil:
-		return Verdict{Grade: Warn, Title: "Needs attention", Cause: sentence(v.trouble().Text), names: v.trouble().Report}
+	case v.firstUnexpected() != nil:
+		return Verdict{Grade: Warn, Title: "Needs attention", Cause: sentence(v.firstUnexpected().Text), namedReport: v.firstUnexpected().Report}
 	case c.unknown() > 0:
 		return Verdict{Grade: Warn, Title: "Health unknown", Cause: c.String()}
 	case len(v.found) > 0:
-		return Verdict{Grade: Warn, Title: "Needs attention", Cause: sentence(v.found[0].Text), names: v.found[0].Report}
+		return Verdict{Grade: Warn, Title: "Needs attention", Cause: sentence(v.found[0].Text), namedReport: v.found[0].Report}
 	default:
 		return Verdict{Grade: Good, Title: "Healthy", Cause: c.String()}
 	}
@@ -178,7 +178,7 @@ func (v *Survey) firstReport() *states.Report {
 }
 
 func reported(g Grade, r states.Report) Verdict {
-	return Verdict{Grade: g, Title: titleOf(r.Code), Cause: sentence(withoutTitle(r)), Report: r.Code, names: r, kind: ofReport}
+	return Verdict{Grade: g, Title: titleOf(r.Code), Cause: sentence(withoutTitle(r)), Report: r.Code, namedReport: r, kind: ofReport}
 }
 
 // withoutTitle returns the text of a report without a first part that only repeats its code.
@@ -205,8 +205,8 @@ func capital(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// beginning says what a daemon does that knows no member yet.
-func beginning(s states.State) string {
+// startupTitle says what a daemon does that knows no member yet.
+func startupTitle(s states.State) string {
 	switch s {
 	case states.Bootstrapping:
 		return "Forming the cluster"
@@ -217,8 +217,8 @@ func beginning(s states.State) string {
 	}
 }
 
-// trouble returns the first problem that no change explains, or nil.
-func (v *Survey) trouble() *problem {
+// firstUnexpected returns the first problem that no change explains, or nil.
+func (v *Survey) firstUnexpected() *problem {
 	if i := slices.IndexFunc(v.found, func(p problem) bool { return !p.isExpected }); i >= 0 {
 		return &v.found[i]
 	}

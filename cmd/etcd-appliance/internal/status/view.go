@@ -80,7 +80,7 @@ func (v *Survey) others() []viewProblem {
 	for i := range v.found {
 		p := &v.found[i]
 		same := v.Verdict.Grade == Bad && p.Code != "" && p.Code == v.Verdict.Report // other instances say it from their point of view
-		if p.listed || p.isExpected || same || p.Report == v.Verdict.names || slices.ContainsFunc(v.found[:i], func(q problem) bool { return q.Report == p.Report }) {
+		if p.isInTable || p.isExpected || same || p.Report == v.Verdict.namedReport || slices.ContainsFunc(v.found[:i], func(q problem) bool { return q.Report == p.Report }) {
 			continue
 		}
 		one := viewProblem{Text: p.String()}

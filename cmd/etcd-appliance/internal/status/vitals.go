@@ -120,7 +120,7 @@ func (b *Board) Summary(s *Snapshot) Summary {
 	unserved := !f.Service.Unserved.IsZero()
 	return Summary{
 		s.Decision.To, s.takesWrites(now), ready, !f.Archive.Complete.IsZero(), f.Cluster.Upgrade.Lock.Owner != "",
-		f.Ending.Terminating == states.Yes, unserved, unserved && s.Ended.Sub(f.Service.Unserved) >= electing,
+		f.Ending.Terminating == states.Yes, unserved, unserved && s.Ended.Sub(f.Service.Unserved) >= electionGrace,
 		s.clients().Review, f.Changing(),
 		len(s.Decision.Reports), len(f.Cluster.Members), s.healthyVoters(), b.dns(s).Drift.Is, f.Served(), b.firstDue(now, f.Disk.Trust),
 	}
