@@ -21,10 +21,11 @@ const (
 
 var accessBuckets = []string{string(authBucket), usersBucket, rolesBucket}
 
-// Access is all that a database has of authentication: its switch, users, passwords and roles.
+// Access holds a database's authentication data: whether authentication is enabled, the users with
+// their passwords, and the roles.
 type Access struct {
 	auth
-	buckets map[string]map[string][]byte
+	buckets map[string]map[string][]byte // etcd's records, by bucket name and key
 }
 
 // ReadAccess reads a database, which may be damaged.

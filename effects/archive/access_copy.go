@@ -22,12 +22,14 @@ const (
 	removalsDir     = "access/removed/" // empty objects, so damage cannot undo a removal
 )
 
-// accessCopy is the content of a copy. JSON has no keys with arbitrary bytes, so it is a list.
+// accessCopy is the stored form of an [Access]. The records are a list, because the key of a JSON
+// object cannot hold arbitrary bytes.
 type accessCopy struct {
 	Format  int           `json:"format"`
 	Records []accessEntry `json:"records"`
 }
 
+// accessEntry is a record in a bucket of etcd's database.
 type accessEntry struct {
 	Bucket string `json:"bucket"`
 	Key    []byte `json:"key"`

@@ -146,6 +146,7 @@ func createIfAbsent(ctx context.Context, store Store, name string, content Conte
 	return nil
 }
 
+// countingWriter counts the bytes that are written.
 type countingWriter struct {
 	io.Writer
 	size int64

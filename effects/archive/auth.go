@@ -7,8 +7,9 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// auth identifies a state of users, roles and authentication, which events do not carry. The
-// revision alone does not: AuthDisable raises it, but AuthEnable does not (server/auth/store.go).
+// auth identifies a state of the users, the roles and authentication. Events do not carry this
+// state. The auth revision alone is not enough: AuthDisable raises the revision, but AuthEnable
+// does not (server/auth/store.go).
 type auth struct {
 	revision uint64
 	enabled  bool

@@ -23,10 +23,10 @@ var (
 	errCopyRead = errors.New("all revisions of the copy are read")
 )
 
-// backlog is what decides between a watch and a copy.
+// backlog holds the state from which a writer chooses between a watch and a copy of the database.
 type backlog struct {
-	copies        int   // the copies that were read since the last watch
-	tooLargeAfter int64 // the revision after which a response has exceeded the limit of a watch
+	copies        int   // the number of copies read since the last watch
+	tooLargeAfter int64 // the revision after which a response exceeded the limit of a watch
 }
 
 // needsCopy reports whether a watch could not deliver the revisions after one, or would slow the

@@ -15,7 +15,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// Progress is called while a file is built.
+// Progress receives the current step and its progress while a file is built.
 type Progress func(step string, done, total int64)
 
 func (p Progress) report(step string, done, total int64) {
@@ -116,17 +116,18 @@ func (p *Plan) buildTemp(ctx context.Context, dir string, d *draft, use func(pat
 type draft struct {
 	file     *os.File
 	path     string
-	spare    float64 // the part of the disk that stays free
+	spare    float64 // the fraction of the disk that must stay free
 	progress Progress
-	// stops are the hashes to compute, in the order of their revisions. Each is removed when the
-	// replay has passed it, and needs the history after its compaction until then.
+	// stops lists the hashes to compute, ordered by revision. The replay removes each stop after
+	// passing the stop's revision. Until then, the draft must keep the history after the stop's
+	// compact revision.
 	stops []stop
 }
 
-// stop is the moment at which the database has what a hash covers.
+// stop is a point in a replay at which the database has the revisions that a hash covers.
 type stop struct {
 	Hash
-	look func(*bolt.Tx) error
+	look func(*bolt.Tx) error // called when the replay reaches this point
 }
 
 // passStops looks at the database for the hashes before a revision.
@@ -221,7 +222,8 @@ func (p *Plan) fetch(ctx context.Context, to io.Writer, room func(int64) error, 
 	return size, v.err()
 }
 
-// writeCounter counts what is written.
+// writeCounter is an [io.Writer] that discards the data, and calls the function with the size of
+// each write.
 type writeCounter func(n int)
 
 func (s writeCounter) Write(p []byte) (int, error) {
@@ -229,10 +231,10 @@ func (s writeCounter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// verifier compares the last 32 bytes of a snapshot with the SHA-256 of all before them.
+// verifier compares the last 32 bytes of a snapshot with the SHA-256 of all earlier bytes.
 type verifier struct {
 	sum  hash.Hash
-	tail []byte
+	tail []byte // the last 32 bytes so far, which are not hashed
 }
 
 func (v *verifier) Write(p []byte) (int, error) {

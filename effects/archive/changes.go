@@ -49,15 +49,15 @@ func ChangesAfter(ctx context.Context, store Store, folder string, revision int6
 	return (&changes{store: store, each: later}).readFrom(ctx, folder, snapshots, revision)
 }
 
-// changes reads whatever is intact in a folder.
+// changes reads the intact events of a folder, and continues after damage.
 type changes struct {
 	store Store
 	since time.Time
 	until time.Time
 	each  func(Revision) error
 
-	last   int64 // of the previous object; 0 if that is unknown
-	damage error // the first
+	last   int64 // the last revision of the previous object; 0 if unknown
+	damage error // the first damage that was found
 	body   bytes.Buffer
 }
 

@@ -9,7 +9,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// compaction is what etcd does for a revision (mvcc/kvstore_compaction.go).
+// compaction reproduces etcd's compaction of a revision (mvcc/kvstore_compaction.go).
 type compaction struct {
 	revision int64
 	old      *oldVersions

@@ -15,36 +15,40 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Contents are the keys of a member that has stopped, at its last revision.
+// Contents holds the keys of a stopped member, at the member's last revision.
 type Contents struct {
 	Revision     int64
 	AuthRevision uint64
 	AuthEnabled  bool
-	Members      int               // how many the database lists
-	Records      map[string][]byte // by key: an encoded mvccpb.KeyValue, which can stay in the mapped file
-	Ignore       string            // a prefix of keys that are not compared; empty: all are
-	// Deleted has the revision of the last deletion of each key since Compacted. If it is nil, any
-	// key that is absent counts as deleted.
+	Members      int // the number of members that the database lists
+	// Records maps each key to an encoded mvccpb.KeyValue, which can stay in the mapped file.
+	Records map[string][]byte
+	Ignore  string // keys with this prefix are not compared; if empty, all keys are compared
+	// Deleted maps each key to the revision of its last deletion since Compacted. If the map is
+	// nil, every absent key counts as deleted.
 	Deleted   map[string]int64
-	Compacted int64
-	Applied   int64 // the revision of the database, if later ones were replayed from its log; else 0
-	Alarms    []*etcdserverpb.AlarmMember
-	// Users and Roles are etcd's records, by name.
+	Compacted int64 // the revision of the member's last compaction
+	// Applied is the revision of the database if later revisions were replayed from the member's
+	// log. Otherwise Applied is 0.
+	Applied int64
+	Alarms  []*etcdserverpb.AlarmMember
+	// Users and Roles hold etcd's records, by name.
 	Users, Roles map[string][]byte
 
-	Cluster uint64 // whose data this is; 0 if that is unknown
-	// Restored is the revision of this history up to which the running cluster was restored with all
-	// writes; 0 if that is unknown.
+	Cluster uint64 // the ID of the member's cluster; 0 if unknown
+	// Restored is the revision of this history up to which the running cluster was restored with
+	// all writes, or 0 if unknown.
 	Restored int64
-	// Unexpired has the seconds that are left of each lease that would still exist, by its ID.
+	// Unexpired maps the ID of each lease that would still exist to its remaining seconds.
 	Unexpired map[int64]int64
-	// After is set if the contents are only the changes after that revision.
+	// After, if not 0, means that the contents have only the changes after this revision.
 	After int64
 	// MayBeSplit is set if the member may have applied the same log differently than the others.
 	MayBeSplit bool
 
-	stored func(key string, revision int64) (record []byte, found bool) // see [Contents.recordAt]
-	added  map[keyVersion][]byte
+	// stored looks up a change in the database. See [Contents.recordAt].
+	stored func(key string, revision int64) (record []byte, found bool)
+	added  map[keyVersion][]byte // the changes from [Contents.Put] and [Contents.Delete]
 }
 
 // HasAlarm reports whether an alarm is active for any member.
@@ -52,33 +56,36 @@ func (c *Contents) HasAlarm(kind etcdserverpb.AlarmType) bool {
 	return slices.ContainsFunc(c.Alarms, func(a *etcdserverpb.AlarmMember) bool { return a.GetAlarm() == kind })
 }
 
-// Past is a cluster whose earlier revisions can be read.
+// Past reads the earlier revisions of a cluster.
 type Past interface {
-	// State reads through quorum.
+	// State reads the cluster's state through quorum.
 	State(ctx context.Context) (State, error)
-	// Range calls each for the keys that existed at a revision, until it returns false. It returns
-	// [ErrCompacted] if that revision is gone.
+	// Range calls each for every key that existed at a revision, until each returns false. The
+	// error is [ErrCompacted] if the revision is compacted.
 	Range(ctx context.Context, revision int64, each func(*mvccpb.KeyValue) bool) error
 	// KeyAt is [Etcd.KeyAt].
 	KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error)
 }
 
-// Missing is a key whose state in some [Contents] the cluster does not have.
+// Missing describes a key for which the cluster lacks the state in a [Contents].
 type Missing struct {
-	Difference // Then is in the contents, and Now in the cluster
-	// Unsure is set if the cluster may have had that state: it has compacted the revision, and
-	// changed the key since.
+	Difference // Then is the state in the contents, and Now is the state in the cluster
+	// Unsure is set if the cluster may have had the same state: the cluster has compacted the
+	// revision, and has changed the key since.
 	Unsure bool
-	// OnlyLogged is set for a write that the member has not applied. etcd may have refused it.
+	// OnlyLogged is set for a write that the member has logged but not applied. etcd may have
+	// refused the write.
 	OnlyLogged bool
 	Cause      Cause
-	// Obstacle is why a write must not be repeated. [Contents.Settle] sets it.
+	// Obstacle says why the write must not be repeated. [Contents.Settle] sets this field.
 	Obstacle Obstacle
-	// Grant is the TTL with which the lease of Then must be granted first; 0 if there is no need.
+	// Grant is the TTL with which the lease of Then must be granted before the write is repeated.
+	// Grant is 0 if no lease must be granted.
 	Grant int64
 }
 
-// Finding is the result of a comparison of a data directory with the cluster.
+// Finding is the result of comparing a data directory with the cluster. docs/reference/json.md is
+// generated from the comments of the fields.
 type Finding struct {
 	// The number of writes that the cluster certainly lacks.
 	Missing int `json:"missing"`
@@ -153,13 +160,13 @@ func despiteCompactions(pass func() error) error {
 	return err
 }
 
-// comparison is what the passes of [Contents.Compare] have found.
+// comparison collects the results of the passes of [Contents.Compare].
 type comparison struct {
 	*Contents
 	cluster Past
 	found   func(Missing)
 	finding Finding
-	noted   map[string]bool // the keys that found has got
+	noted   map[string]bool // the keys that were already passed to found
 	judge   *judge          // the last pass's judge
 }
 

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Cause is why a key differs between [Contents] and the cluster.
+// Cause says why a key differs between a [Contents] and the cluster.
 type Cause string
 
 // The causes. Only a write is for an operator to repeat.
@@ -25,33 +25,35 @@ const (
 	CauseUnknown Cause = "unknown"
 )
 
-// judge tells the writes of [Contents] from other differences. After a fork, each side has keys
-// that the other never had, and old values of keys that the other has changed.
+// judge distinguishes the writes of a [Contents] from other differences. After a fork, each side
+// has keys that the other side never had, and old values of keys that the other side has changed.
 type judge struct {
 	*Contents
 	cluster Past
 	id      uint64 // the cluster's ID
-	at      int64  // the revision of the cluster that is compared
-	shared  int64  // before this revision both have the same history; 0 if that is unknown
-	corrupt bool   // members differ although they have the same log, or may
+	at      int64  // the cluster's revision that is compared
+	shared  int64  // both sides have the same history before this revision; 0 if unknown
+	corrupt bool   // members with the same log have different data, or may have
 
-	// isRaised says that the cluster has replaced the contents' cluster, and that its writes have
-	// higher revisions than any write in the contents, as after a restore.
+	// isRaised is set if the cluster has replaced the contents' cluster, and the cluster's writes
+	// have higher revisions than any write in the contents, as after a restore.
 	isRaised bool
-	// isDescendant says that the keys of such a cluster show it to be restored from their history.
+	// isDescendant is set if the keys of such a cluster show that the cluster was restored from the
+	// contents' history.
 	isDescendant bool
-	// isUnforked says that, moreover, none of its keys contradicts that history.
+	// isUnforked is set if no key of such a cluster contradicts the contents' history. At least one
+	// key must confirm the history, unless Restored or After is set.
 	isUnforked bool
-	common     int64 // the last revision that both are seen to share; 0 if there is none
-	hasLater   bool  // the cluster has a record that is later than the contents
-	// strays are the records of the shared history whose key the cluster lacks.
+	common     int64 // the last revision that both sides are seen to share; 0 if there is none
+	hasLater   bool  // the cluster has a record that is newer than the contents
+	// strays has the records of the shared history whose key the cluster lacks.
 	strays map[namelessRecord]bool
 }
 
-// namelessRecord identifies a record whose key may be damaged.
+// namelessRecord identifies a record without its key, because the key may be damaged.
 type namelessRecord struct {
 	revision int64
-	value    uint32
+	value    uint32 // the CRC-32 of the value
 }
 
 func withoutName(kv *mvccpb.KeyValue) namelessRecord {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// keyVersion is a change of a key.
+// keyVersion identifies a change of a key.
 type keyVersion struct {
 	key      string
 	revision int64

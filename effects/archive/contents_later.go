@@ -9,13 +9,13 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// laterDeletions finds the open keys of a settlement that the cluster has deleted. A transaction
-// cannot tell such a key from one that never existed.
+// laterDeletions finds which open keys of a settlement the cluster has deleted. A transaction
+// cannot distinguish a deleted key from a key that never existed.
 type laterDeletions struct {
 	*settlement
-	after      int64 // a revision that the cluster and the contents share
-	keys       map[string]bool
-	isComplete bool // no revision of the cluster after that one is unknown
+	after      int64           // a revision that the cluster and the contents share
+	keys       map[string]bool // the open keys that the cluster has deleted
+	isComplete bool            // every revision of the cluster above the shared revision is known
 }
 
 // read reads the history up to a revision from the cluster, and the rest from the archive.
@@ -109,7 +109,8 @@ func (l *laterDeletions) readArchive(ctx context.Context, store Store, before in
 	return err
 }
 
-// revisionSpan is the first and the last revision that were read; zeros if there is none.
+// revisionSpan holds the first and the last revision that were read. Both are 0 if no revision was
+// read.
 type revisionSpan struct{ first, last int64 }
 
 // readFolder notes the deletions between two revisions. isWhole says that it has met no gap or damage.

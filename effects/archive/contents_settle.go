@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Obstacle is why a write that the cluster lacks must not be repeated.
+// Obstacle says why a write that the cluster lacks must not be repeated.
 type Obstacle string
 
 // The obstacles.
@@ -24,29 +24,30 @@ const (
 	ObstacleUnsure Obstacle = "unsure"
 )
 
-// Present is a running cluster with its history.
+// Present gives access to a running cluster and its history.
 type Present interface {
 	Etcd
 	Past
 }
 
-// Evidence is what [Contents.Settle] consults beside the cluster.
+// Evidence holds the sources that [Contents.Settle] consults in addition to the cluster.
 type Evidence struct {
-	// Archive returns the archive, or nil. It is called only if the comparison needs it.
+	// Archive returns the archive, or nil. The function is called only if the comparison needs the
+	// archive.
 	Archive func() (Store, error)
-	// Logged selects the keys whose present value a client has put, according to the member's log.
-	// It may be nil.
+	// Logged selects the keys whose current value a client has put, according to the member's log.
+	// Logged may be nil.
 	Logged func(keys []string) map[string]bool
 }
 
-// Settled is what [Contents.Settle] has observed of a cluster.
+// Settled holds what [Contents.Settle] has observed of a cluster.
 type Settled struct {
 	Cluster  uint64
-	Revision int64 // up to which the obstacles are known; 0 if there is no difference
+	Revision int64 // the obstacles are known up to this revision; 0 if there is no difference
 	IsOther  bool  // the contents are from another cluster
-	// IsRelated says that the cluster is shown to share some history with the contents.
+	// IsRelated is set if the cluster is shown to share some history with the contents.
 	IsRelated bool
-	// HasHole says that a key without an obstacle may have been created and deleted in the cluster.
+	// HasHole is set if the cluster may have created and deleted a key that has no obstacle.
 	HasHole bool
 	Unsure  int // the number of keys with [ObstacleUnsure]
 }
@@ -73,7 +74,7 @@ func (c *Contents) Settle(ctx context.Context, cluster Present, e Evidence, foun
 	return s.finding, s.result, nil
 }
 
-// settlement is one run of [Contents.Settle].
+// settlement holds the state of a call to [Contents.Settle].
 type settlement struct {
 	comparison
 	Evidence
@@ -82,7 +83,7 @@ type settlement struct {
 	open    map[string]Missing // the differences that are not reported yet, without their values
 	result  Settled
 	leases  *LiveLeases
-	shared  map[int64]bool // the leases of records that the cluster has had too; nil until needed
+	shared  map[int64]bool // the leases of records that the cluster also had; nil until needed
 }
 
 func (s *settlement) hold(m Missing) {
@@ -240,7 +241,7 @@ func (s *settlement) lostTTL(lease int64) int64 {
 	return s.Unexpired[lease]
 }
 
-// LiveLeases knows which leases a cluster has. It queries each lease once.
+// LiveLeases looks up which leases a cluster has. Each lease is queried only once.
 type LiveLeases struct {
 	etcd Etcd
 	ttls map[int64]int64

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// Current is the mark of the archive: at Time, a cluster had a quorum, and the archive has every
-// revision that it had then. An idle cluster leaves no other trace of either.
+// Current is a mark in the archive. The mark proves that the cluster had a quorum at Time, and that
+// the archive has every revision up to Time. An idle cluster leaves no other evidence of either
+// fact. The type [Mark] is unrelated.
 type Current struct {
 	Cluster uint64
 	Time    time.Time
@@ -42,10 +43,10 @@ func RecordReboot(ctx context.Context, store Store, instance string, at time.Tim
 	return createIfAbsent(ctx, store, currentAfter(at)+rebootInfix+instance, strings.NewReader(""))
 }
 
-// Newest is the newest mark, with the reboots that have followed it.
+// Newest holds the newest [Current] mark, and the reboots since this mark.
 type Newest struct {
 	Current
-	Rebooted map[string]time.Time // the last reboot of each instance
+	Rebooted map[string]time.Time // the time of the last reboot, by instance ID
 }
 
 func (n *Newest) noteReboot(name string) {
@@ -129,7 +130,7 @@ func (w *Writer) awaitCurrent(ctx context.Context) (r reading, ok bool) {
 	return r, false
 }
 
-// reach is the newest revision that can be restored of the history that a writer follows.
+// reach is the newest restorable revision of the history that a writer follows.
 type reach struct {
 	cluster  uint64
 	folder   string

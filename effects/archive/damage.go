@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// DamageError is returned by [Rebuild] if damage keeps it from reaching its target.
+// DamageError is returned by [Rebuild] if the target cannot be restored because of damage.
 type DamageError struct {
 	Cause error
-	Good  *Plan // the last revision before the target that can be restored; nil if there is none
+	Good  *Plan // the plan for the last restorable revision before the target; nil if there is none
 }
 
 // Error implements [error].

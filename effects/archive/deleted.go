@@ -13,10 +13,10 @@ import (
 // that rests for a day makes no other read.
 const lookInterval = 3 * time.Minute
 
-// deletion is what somebody has deleted from the store.
+// deletion describes data that a writer has found to be deleted from the store.
 type deletion struct {
-	what string
-	seen time.Time
+	what string    // the missing object or revision, as text for the log
+	seen time.Time // when the writer noticed the deletion
 }
 
 // look notices that somebody has deleted what a restore of the present state needs: all objects, or

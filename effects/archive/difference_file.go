@@ -12,13 +12,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// FileKeys are the [SortedKeys] of a snapshot file.
+// FileKeys implements [SortedKeys] for a snapshot file.
 type FileKeys struct {
 	tx      *bolt.Tx
 	records []selectedRecord
 }
 
-// selectedRecord takes 32 bytes of memory, because its content stays in the mapped file.
+// selectedRecord refers to a record of a snapshot file. The struct takes only 32 bytes of memory,
+// because the content stays in the mapped file.
 type selectedRecord struct {
 	content    []byte
 	position   uint32

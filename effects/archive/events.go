@@ -24,57 +24,68 @@ var (
 	errSpool       = errors.New("too many changes are waiting for S3")
 )
 
-// head is the end of what is archived.
+// head describes the end of the archived events.
 type head struct {
-	first int64 // the last object's first revision; 0 if the object was not read
-	last  int64
-	since int64  // no revision is missing from here on
-	sum   string // of the header of the last object with events
-	tail  string // of the events of the last revision; empty if no object contains it
-	// complete is a second in Unix time: what follows was written after it began.
+	first int64  // the last object's first revision; 0 if the object was not read
+	last  int64  // the last archived revision
+	since int64  // no revision is missing from this revision on
+	sum   string // the checksum of the last object's header
+	tail  string // the checksum of the last revision's events; empty if no object has the events
+	// complete is a second in Unix time. All revisions after last were written after the start of
+	// this second.
 	complete int64
-	size     int64 // of the events of the last object, uncompressed; 0 if they were not read
+	size     int64 // the uncompressed size of the last object's events; 0 if not read
 	follows  int64 // [EventsHeader.Follows] for a folder that has no object yet
 }
 
-// events is what the goroutine of the events knows.
+// events holds the state of the writer's goroutine that archives events.
 type events struct {
-	head              head
-	others            *recentHistory // what other writers have added, and the cluster has not been compared with; nil: nothing
-	gapAfter          int64          // the revision after which events seem to be compacted
-	pending           *pending       // received, but not archived
-	sent              []string       // checksums of the headers of objects that may be in the store, because a request has failed
-	flushAt           time.Time
-	retry             backoff         // of the store
-	yields            backoff         // to another writer
-	leases            leases          // whose TTL is in the archive, or in pending
-	ttls              map[int64]int64 // of leases in events that are not in pending yet
-	clusterRevision   int64           // revision of the cluster when it was asked last: from then on the watch delivers what is new
-	revisionReadStart time.Time       // when that request began
-	revisionReadEnd   time.Time       // and when it ended
-	undeliveredSince  int64           // a second in Unix time: what the watch had not delivered then was written after it began
-	lastDelivery      time.Time       // when a watch last delivered a new revision
-	listed            listing
-	isFinal           bool // the source is a stopped server, see [State.Final]
+	head head
+	// others has the revisions that other writers have added, until these revisions are compared
+	// with the cluster. The field is nil if there is nothing to compare.
+	others   *recentHistory
+	gapAfter int64    // the events after this revision seem to be compacted
+	pending  *pending // the events that were received, but are not archived yet
+	// sent has the header checksums of objects whose upload failed. Such an object may be in the
+	// store anyway.
+	sent    []string
+	flushAt time.Time       // when the pending events are due for upload
+	retry   backoff         // the pause after the store has failed
+	yields  backoff         // the pause after another writer was faster
+	leases  leases          // the leases whose TTL is in the archive, or in pending
+	ttls    map[int64]int64 // the TTLs of the leases in events that are not in pending yet
+
+	// clusterRevision is the cluster's revision at the last read. The watch is catching up until
+	// this revision, and delivers later revisions as the cluster writes them.
+	clusterRevision   int64
+	revisionReadStart time.Time // when the read of clusterRevision started
+	revisionReadEnd   time.Time // when the read of clusterRevision ended
+	// undeliveredSince is a second in Unix time. All revisions that the watch had not delivered at
+	// the read of clusterRevision were written after the start of this second.
+	undeliveredSince int64
+	lastDelivery     time.Time // when a watch last delivered a new revision
+
+	listed  listing
+	isFinal bool // the source is a stopped server; see [State.Final]
 	backlog
 }
 
-// listing is the last look for a later folder.
+// listing records the writer's last search for a later folder.
 type listing struct {
 	at       time.Time
-	revision int64 // the end of the archive then
-	moves    int   // how often one was found
+	revision int64 // the last archived revision at the time of the search
+	moves    int   // how many searches have found a later folder, up to 10
 }
 
-// pending are the events for the next object.
+// pending collects the events for the next object.
 type pending struct {
 	*body
 	first, last int64
 	times       []Mark
 	leases      map[string]int64
 	tail        tailSum
-	complete    int64 // as in head
-	plain       int64 // the size of the events, uncompressed
+	complete    int64 // see [head.complete]
+	plain       int64 // the uncompressed size of the events
 }
 
 // Events archives the events of the watch until the context ends. It is for callers that run [Writer.Snapshots] by themselves.
@@ -259,14 +270,16 @@ func (w *Writer) expect(revision int64, asked, told time.Time) {
 // later ones first (mvcc/watchable_store.go syncWatchers), and another attempt would start over.
 const toCompare = stalledAfter
 
-// session is one watch.
+// session holds the state of a writer for the duration of a watch.
 type session struct {
 	*Writer
-	watch    Watch
-	isCopy   bool      // the watch reads a copy of the database
-	wantTail string    // what the first revision must be
+	watch  Watch
+	isCopy bool // the watch reads a copy of the database
+	// wantTail is the checksum that the watch's first revision must have. The checksum is empty if
+	// there is nothing to compare, and after the comparison.
+	wantTail string
 	lastRead time.Time // when the watch was last read
-	delayed  bool      // what it delivered then may have waited for longer than prompt
+	delayed  bool      // the events of the last read may have waited for longer than [prompt]
 }
 
 func (s *session) run(ctx context.Context) error {

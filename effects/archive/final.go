@@ -16,15 +16,15 @@ import (
 // finalDir has the final states of members, and the proofs that follow from them.
 const finalDir = "final/"
 
-// FinalState is what a member has applied when its server has stopped for good. A member
-// acknowledges only what it has applied, so the final states of all voters bound the acknowledged
-// writes of a cluster.
+// FinalState records what a member had applied when its server stopped for good. A member
+// acknowledges only applied writes, so the final states of all voters bound the acknowledged writes
+// of a cluster.
 type FinalState struct {
 	Format   int      `json:"format"`
 	Instance string   `json:"instance"`
 	Revision int64    `json:"revision"`
-	Index    uint64   `json:"index"`  // the last applied entry of the log
-	Voters   []string `json:"voters"` // the instances of the voters at that index
+	Index    uint64   `json:"index"`  // the raft index of the last applied entry
+	Voters   []string `json:"voters"` // the instance IDs of the voters at Index
 }
 
 // FinalState returns the state of the database, without the instance.
@@ -60,10 +60,10 @@ func StoreFinalState(ctx context.Context, store Store, cluster uint64, state Fin
 	return createJSON(ctx, store, name, state)
 }
 
-// finalStates is what the archive has in [finalDir] for one cluster.
+// finalStates holds the objects that [finalDir] has for a cluster.
 type finalStates struct {
 	states []FinalState
-	proofs []string // see [proofName]
+	proofs []string // the names of the proofs; see [proofName]
 }
 
 // proofName returns the empty object which says that a successor has every write of a cluster.

@@ -35,54 +35,60 @@ type SnapshotHeader struct {
 	Format   int       `json:"format"`
 	Cluster  string    `json:"cluster"`
 	Revision int64     `json:"revision"`
-	Time     time.Time `json:"time"` // when the snapshot was complete: it contains nothing newer
+	Time     time.Time `json:"time"` // when the snapshot was complete; no record is newer
 	// AuthRevision changes with users, roles and permissions, which events do not carry.
 	AuthRevision uint64 `json:"auth_revision"`
-	AuthEnabled  bool   `json:"auth_enabled,omitempty"` // older archives lack it
-	Etcd         string `json:"etcd"`                   // version of the server
-	Size         int64  `json:"size"`                   // of the file, uncompressed
-	Hash         *Hash  `json:"hash"`                   // of its records
-	// Present is the hash after a compaction of Revision: of the keys without their past. The
-	// cluster can tell it until it has compacted a later revision.
+	AuthEnabled  bool   `json:"auth_enabled,omitempty"` // older archives lack this field
+	Etcd         string `json:"etcd"`                   // the server's version
+	Size         int64  `json:"size"`                   // the uncompressed size of the file
+	Hash         *Hash  `json:"hash"`                   // the hash of the snapshot's records
+	// Present is the hash after a compaction of Revision, so the hash covers the keys without their
+	// history. The cluster can compute this hash until a later revision is compacted.
 	Present *Hash `json:"present,omitempty"`
-	// Known has the folders that the archive had when this one began, separated by spaces. Only the
-	// first snapshot of a folder has it.
+	// Known lists the folders that the archive had when the snapshot's folder began, separated by
+	// spaces. Only the first snapshot of a folder has this field.
 	Known string `json:"known,omitempty"`
-	Body  string `json:"sha256"` // of all that follows the header
+	Body  string `json:"sha256"` // the checksum of all bytes after the header
 }
 
-// Hash is the result of etcd's HashKV. It depends on both revisions.
+// Hash is the result of etcd's HashKV. The hash depends on both Revision and Compact.
 type Hash struct {
 	Hash     uint32 `json:"hash"`
 	Revision int64  `json:"revision"`
 	Compact  int64  `json:"compact_revision"`
 }
 
-// EventsHeader describes the events of consecutive revisions. The next object begins right after Last: so of several writers, only one can continue the chain.
+// EventsHeader describes an object with the events of consecutive revisions. The next object must
+// begin right after Last, so only a single writer can continue the chain, even if several try.
 type EventsHeader struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	First   int64  `json:"first"`
 	Last    int64  `json:"last"`
-	// Gap says that the events of these revisions are missing. Snapshots may contain what they have changed.
+	// Gap is set if the events from First to Last are missing. Snapshots may still contain the
+	// result of these events.
 	Gap bool `json:"gap,omitempty"`
-	// Follows is where the folder before this one ended, if nothing showed whether the cluster has
-	// that history. Only the gap that begins a folder has it.
+	// Follows is the last revision of the previous folder, if nothing showed whether the cluster
+	// has the previous folder's history. Only the gap that begins a folder has this field.
 	Follows int64 `json:"follows,omitempty"`
 	// Since is the first revision after the last gap.
 	Since int64 `json:"since"`
-	// Times maps moments to revisions: all up to the revision had been written at the end of that second.
+	// Times maps seconds to revisions. By the end of a mark's second, all revisions up to the
+	// mark's revision had been written.
 	Times []Mark `json:"times"`
-	// Leases has the granted TTL, in seconds, of leases that are used for the first time. It is 0 if the lease had already ended when it was looked up.
+	// Leases has the granted TTL, in seconds, of each lease that is used for the first time. The
+	// TTL is 0 if the lease had ended before the writer looked the lease up.
 	Leases map[string]int64 `json:"leases,omitempty"`
 	// Previous is the SHA-256 of the header of the object that ends before First.
 	Previous string `json:"previous,omitempty"`
-	// Complete is a moment in Unix time: what follows Last was written after that second began. It is
-	// missing if that is the last of Times, which is so unless the writer was still catching up.
+	// Complete is a second in Unix time. All revisions after Last were written after the start of
+	// this second. The field is omitted if the second is the last in Times, which is the case
+	// unless the writer was still catching up.
 	Complete int64 `json:"complete,omitempty"`
-	// Tail is the SHA-256 of the events of the last revision. A writer that continues here receives that revision again, and compares.
+	// Tail is the SHA-256 of the events of revision Last. A writer that continues after this object
+	// receives revision Last again, and compares the checksums.
 	Tail string `json:"tail,omitempty"`
-	Body string `json:"sha256"` // of all that follows the header
+	Body string `json:"sha256"` // the checksum of all bytes after the header
 }
 
 // complete returns the second after whose beginning everything was written that follows Last.
@@ -112,12 +118,13 @@ func (h *EventsHeader) markOf(revision int64) Mark {
 	return Mark{}
 }
 
-// Mark is the last revision of a second.
+// Mark names the last revision of a second, in [EventsHeader.Times].
 type Mark struct {
-	Second   int64 `json:"second"` // Unix time
+	Second   int64 `json:"second"` // in Unix time
 	Revision int64 `json:"revision"`
-	// After is an earlier second, if the writer has caught up on these revisions: they were written
-	// between the two, and nobody knows when. It is missing if they were received at once.
+	// After is an earlier second, if the writer received these revisions while catching up. The
+	// revisions were then written at an unknown time between After and Second. The field is omitted
+	// if the writer received the revisions immediately.
 	After int64 `json:"after,omitempty"`
 }
 
@@ -143,13 +150,13 @@ func eventsName(folder string, first int64) string {
 	return fmt.Sprintf("%s%s/%020d.zst", eventsDir, folder, first)
 }
 
-// Snapshot is a full snapshot, as its name describes it.
+// Snapshot describes a full snapshot, as far as a listing of the store shows.
 type Snapshot struct {
 	Name     string
-	Kept     bool // it never expires
+	Kept     bool // the snapshot never expires
 	Revision int64
 	Time     time.Time
-	Size     int64 // compressed
+	Size     int64 // the compressed size
 }
 
 func parseSnapshot(o Object) (Snapshot, bool) {
@@ -161,12 +168,13 @@ func parseSnapshot(o Object) (Snapshot, bool) {
 	return Snapshot{Name: o.Name, Kept: kept, Revision: revision, Time: moment, Size: o.Size}, ok && err == nil && err2 == nil
 }
 
-// body is the compressed content of an object that is being written. Frames can be closed, uploaded, and followed by others.
+// body holds the compressed content of an object that is being written. The writer can close a zstd
+// frame, upload the body, and then append more frames.
 type body struct {
 	file File
 	size int64
 	sum  hash.Hash
-	zstd *zstd.Encoder // of the open frame; nil if there is none
+	zstd *zstd.Encoder // the encoder of the open frame; nil if no frame is open
 }
 
 func newBody(temp func() (File, error)) (*body, error) {
@@ -200,7 +208,7 @@ func newEncoder(to io.Writer) (*zstd.Encoder, error) {
 		zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true))
 }
 
-// compressed receives what the encoder of a body writes.
+// compressed writes the output of a body's encoder to the body's file and checksum.
 type compressed struct{ *body }
 
 func (c compressed) Write(p []byte) (int, error) {
@@ -228,7 +236,7 @@ func (b *body) Close() error { return b.file.Close() }
 // sum returns the checksum of the header, by which the next object refers to this one.
 func (o *object) sum() string { return checksum(o.head[8:]) }
 
-// object is a header with its body.
+// object joins a header and a body for the upload.
 type object struct {
 	head []byte
 	body io.ReaderAt
@@ -318,14 +326,14 @@ func tooShort(err error) error {
 	return err
 }
 
-// content decompresses the body of an object, and compares its checksum at the end.
+// content decompresses the body of an object, and verifies the checksum at the end.
 type content struct {
 	raw      io.ReadCloser
-	failed   error // of the download, which is no sign of damage
+	failed   error // the error of the download, which is no sign of damage
 	zstd     *zstd.Decoder
-	borrowed bool
+	borrowed bool // the decoder is shared, so Close leaves the decoder open
 	sum      hash.Hash
-	want     *string // in the header; nil if the content has its own checksum
+	want     *string // the checksum in the header; nil if the content has its own checksum
 }
 
 // open returns the content of an object, after it has read the header, of which want is the checksum of the content.
@@ -347,7 +355,8 @@ func contentOf(raw io.ReadCloser, name string, header any, want *string) (*conte
 	return &content{raw: raw, sum: sha256.New(), want: want}, sum, nil
 }
 
-// downloaded is what the decoder of a content reads.
+// downloaded passes the compressed bytes of a content to the decoder, and adds the bytes to the
+// checksum.
 type downloaded struct{ *content }
 
 func (d downloaded) Read(p []byte) (int, error) {

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// Gap is a range of revisions that etcd had compacted before they were archived.
+// Gap is a range of revisions that etcd compacted before a writer could archive them.
 type Gap struct {
 	Folder      string // the folder that continues after the gap
 	First, Last int64
-	From, Until time.Time // the revisions were written in between; From is zero if it is unknown
+	From, Until time.Time // the revisions were written between these times; From is zero if unknown
 }
 
 // String describes the revisions.
@@ -142,12 +142,12 @@ func isAccepted(ctx context.Context, store Store, folder string, last int64) (bo
 	return true, object.Close()
 }
 
-// gapWatch is what a writer has done about the gaps of its folder.
+// gapWatch holds what a writer knows about the gaps of its folder.
 type gapWatch struct {
-	since     int64     // [Facts.Since] when the gaps were read
-	readAt    time.Time // when that was
-	compacted int64     // a revision for whose snapshot it is too late
-	follows   bool      // see [followsAnother]
+	since     int64     // the value of [Facts.Since] at readAt
+	readAt    time.Time // when the gaps were last read
+	compacted int64     // a revision that etcd compacted before a snapshot could be taken
+	follows   bool      // the result of [followsAnother]
 }
 
 // rereadGaps is how soon a writer notices that a gap has expired.

@@ -2,12 +2,12 @@ package archive
 
 import "go.etcd.io/etcd/api/v3/mvccpb"
 
-// leases remembers whose TTL is known. A client can end a lease and use its ID again with another
-// TTL, and no event tells that. But a lease that ends deletes its keys (lease/lessor.go Revoke): so
-// as long as one key is attached to it, it is the same lease.
+// leases remembers the leases whose TTL is known. A client can end a lease and reuse the ID with
+// another TTL, and no event shows the change. But the end of a lease deletes the lease's keys
+// (lease/lessor.go Revoke). So an ID means the same lease for as long as a key stays attached.
 type leases struct {
-	key map[int64]string // one that is attached to the lease
-	of  map[string]int64 // the lease of such a key
+	key map[int64]string // a key that is attached to the lease, by lease ID
+	of  map[string]int64 // the reverse map: the lease ID of each such key
 }
 
 // manyLeases bounds the memory. A lease that was forgotten is looked up again.

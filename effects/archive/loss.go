@@ -14,10 +14,14 @@ import (
 
 // Loss is the notice that a cluster may have acknowledged writes which its successor lacks.
 type Loss struct {
-	Cluster  uint64    `json:"-"`        // the name of the notice has it
-	Revision int64     `json:"revision"` // the successor has the writes up to this one; 0 if unknown
-	From     time.Time `json:"from"`     // the successor has every write before this; zero if unknown
-	Until    time.Time `json:"until"`    // when the cluster was replaced
+	// Cluster is the ID of the replaced cluster. The ID is stored in the name of the notice.
+	Cluster uint64 `json:"-"`
+	// Revision is the revision up to which the successor has all writes, or 0 if unknown.
+	Revision int64 `json:"revision"`
+	// From is the time before which the successor has all writes, or zero if unknown.
+	From time.Time `json:"from"`
+	// Until is the time when the cluster was replaced.
+	Until time.Time `json:"until"`
 }
 
 const lossPrefix = "lost-"
@@ -53,12 +57,12 @@ func ReadLoss(ctx context.Context, store Store, name string) (Loss, error) {
 	return loss, nil
 }
 
-// Successor is the cluster that has replaced others.
+// Successor describes a cluster that has replaced other clusters.
 type Successor struct {
 	Cluster  uint64
 	Revision int64     // the revision of the cluster's initial data; 0 if unknown
-	Survivor string    // the instance whose whole log is in that data; empty if there is none
-	Started  time.Time // when it was first known to have replaced them
+	Survivor string    // the instance whose whole log is in the initial data; empty if none
+	Started  time.Time // when the replacement was first known
 }
 
 // NoteLosses stores a [Loss] for each replaced cluster, unless the archive proves that a later

@@ -9,10 +9,10 @@ import (
 // ErrIncomplete means that the archive shows writes which cannot be restored from it.
 var ErrIncomplete = errors.New("the archive is incomplete")
 
-// lack is something that the result of a plan does not have, and the folder that shows it.
+// lack describes data that the result of a plan will not have.
 type lack struct {
-	folder, text string
-	awaited      bool // it is the snapshot of a later cluster, which replication may still deliver
+	folder, text string // the folder that shows the lack, and a sentence for the operator
+	awaited      bool   // a later cluster's snapshot is missing, and may still be replicated
 }
 
 // Missing returns what the result of a plan is known to lack, as sentences. Whoever uses a plan

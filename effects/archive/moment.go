@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// InexactError is returned by [NewPlan] if the cluster may have written something before the wanted
-// moment that the archive lacks, or has only with a later time.
+// InexactError is returned by [NewPlan] if the wanted time cannot be restored exactly. The cluster
+// may have made a write before this time which the archive lacks, or has only with a later time.
 type InexactError struct {
 	Wanted time.Time
-	Before time.Time // the last moment before it that can be restored exactly
-	After  time.Time // the first one after it; zero: there is none yet
+	Before time.Time // the last time before Wanted that can be restored exactly
+	After  time.Time // the first such time after Wanted; zero if there is none yet
 
 	folder string
-	end    bool // the archive may reach the moment later
+	end    bool // Wanted is after the end of the archive, which may reach Wanted later
 }
 
 // Error implements [error].

@@ -19,13 +19,14 @@ const (
 
 var native = binary.NativeEndian
 
-// pageTree checks the pages of a database. bbolt trusts them: it follows a cycle until memory runs out,
-// and reads keys outside the file. Its own check does so on a goroutine whose crash cannot be caught.
-// Here a position outside its page panics, which [viewUntrusted] turns into an error.
+// pageTree checks the pages of a database. bbolt trusts the pages: bbolt follows a cycle until
+// memory runs out, and reads keys outside the file. bbolt's own check does the same, on a goroutine
+// whose crash cannot be caught. In pageTree, a position outside its page causes a panic, which
+// [viewUntrusted] turns into an error.
 type pageTree struct {
 	file     []byte
 	pageSize uint64
-	seen     []bool
+	seen     []bool // whether a reference to the page was found, by page ID
 }
 
 // use notes a reference to a page. There must be only one.

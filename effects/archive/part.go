@@ -17,15 +17,16 @@ const (
 	partMemory = 1 << 20
 )
 
-// Part collects events for [Watch.Next]: whole revisions, unless one has more than partEvents. The
-// rest of such a revision has its parts to itself.
+// Part collects the events that a call to [Watch.Next] returns. A part has whole revisions, unless
+// a revision has more than [partEvents] events. The rest of such a revision goes into parts that
+// contain no other revision.
 type Part struct {
 	Events    []*mvccpb.Event
-	Memory    int  // that they take, roughly
-	Continues bool // as [Watch.Continues]
+	Memory    int  // the approximate memory that the events take, in bytes
+	Continues bool // see [Watch.Continues]
 
-	isRest bool
-	same   int // events of the last revision
+	isRest bool // this part continues the last revision of the previous part
+	same   int  // the number of events of the last revision in this part
 }
 
 // Add adds the next event, or returns false if that belongs into the following part.
@@ -80,11 +81,12 @@ func oneRevision(list []*mvccpb.Event) int {
 	return n
 }
 
-// tailSum is [EventsHeader.Tail] for records that come in parts. It hashes a part only when another
-// follows, or the result is needed: most revisions are not the last of an object.
+// tailSum computes [EventsHeader.Tail] for records that arrive in parts. A part is hashed only when
+// another part follows or the result is needed, because most revisions are not the last of an
+// object.
 type tailSum struct {
 	sum  hash.Hash
-	last []byte
+	last []byte // the part that is not hashed yet
 }
 
 func (t *tailSum) add(records []byte) {

@@ -9,13 +9,14 @@ import (
 	"time"
 )
 
-// phase is what a writer knows of the cluster and its folder, and so what it may write.
+// phase says what a writer knows about the cluster and its folder, and so what the writer may
+// store.
 //
 //	locating ──> proven ──> streaming ──> verifying <──> advancing
 //	    ^                       ^───────────┘ │
 //	    └─────────────────────────────────────┘
 //
-// Events that a watch has delivered belong to the folder, so every phase may store them.
+// Events that a watch has delivered belong to the folder, so every phase may store such events.
 type phase uint8
 
 const (
@@ -44,10 +45,10 @@ func (w *Writer) become(next phase) {
 	}
 }
 
-// reading is a state of the cluster, and when it was read.
+// reading is a state of the cluster, with the times of the read.
 type reading struct {
 	State
-	requested, responded time.Time
+	requested, responded time.Time // when the read started and ended
 }
 
 func (w *Writer) readState(ctx context.Context) (reading, error) {

@@ -12,12 +12,13 @@ import (
 	"time"
 )
 
-// History is the archive of a cluster, as far as the names of the objects and the ends of its runs show it.
+// History describes a folder of the archive. The description comes only from the names of the
+// objects, and from the headers at the ends of each run.
 type History struct {
 	Folder    string
 	Snapshots []Snapshot
-	Runs      []Run   // from the oldest to the newest
-	Damage    []error // of the objects at the ends of the runs
+	Runs      []Run   // ordered from the oldest to the newest
+	Damage    []error // the errors of unreadable objects at the ends of the runs
 }
 
 // Run is a range of revisions that are all in the archive.
@@ -155,16 +156,23 @@ func NewestCluster(ctx context.Context, store Store) (uint64, error) {
 	return strconv.ParseUint(clusterOf(folder), 16, 64)
 }
 
-// Target says what to restore. The zero value is the newest revision.
+// Target says what to restore. The zero value selects the newest revision.
 type Target struct {
-	Folder   string    // that of one history, as [FolderOf] returns it; or
-	Cluster  string    // the beginning of a folder, or ID-001 for the first of a cluster; empty: the cluster of that moment
-	Revision int64     // or
-	Time     time.Time // the last revision before it
-	// OrEarlier also looks for Revision in earlier histories of Cluster, if the last one begins later.
+	// Folder selects a history by its folder, as [FolderOf] returns the name.
+	Folder string
+	// Cluster selects a history if Folder is empty. The value is a prefix of a folder's name, or
+	// ID-001 for the first folder of a cluster. If both fields are empty, the target is in the
+	// cluster that ran at the wanted time.
+	Cluster string
+	// Revision selects an exact revision. Set either Revision or Time.
+	Revision int64
+	// Time selects the last revision before this time.
+	Time time.Time
+	// OrEarlier also looks for Revision in earlier histories of Cluster, if the last history begins
+	// after Revision.
 	OrEarlier bool
-	// Live is the running cluster, if there is one. If the archive has not reached Time yet, [NewPlan]
-	// waits until it has what the cluster has now.
+	// Live is the running cluster, or nil. If the archive has not reached Time yet, [NewPlan] waits
+	// until the archive has the running cluster's current revision.
 	Live Etcd
 }
 
@@ -177,25 +185,27 @@ func (t *Target) precedes(s Snapshot) bool {
 // selected for its own sake.
 func (t *Target) wantsNewest() bool { return t.Revision == 0 && t.Time.IsZero() && t.Folder == "" }
 
-// Plan says how to build a revision.
+// Plan says how to build the database of a revision: from a snapshot, and the events after the
+// snapshot.
 type Plan struct {
 	Store    Store
 	Folder   string
 	Base     Snapshot
-	Events   []Object // that contain all revisions after the base
+	Events   []Object // the objects with all revisions after Base, up to Revision
 	Revision int64
-	// Time is when the revision was received. If it is that of the base, it is the time of the snapshot.
+	// Time is when the writer received Revision. If Revision is the revision of Base, Time is the
+	// time of the snapshot.
 	Time time.Time
-	// Newest is the last revision in the archive.
+	// Newest is the last revision in the folder.
 	Newest int64
-	// Gap says that the revisions after this one are missing.
+	// Gap is set if the revisions directly after Revision are missing.
 	Gap bool
-	// Bypassed is the damage that [Rebuild] has worked around; empty if there is none.
+	// Bypassed describes the damage that [Rebuild] has worked around; empty if there is none.
 	Bypassed string
 
 	lastEvent int64  // the last revision that has events
 	stoppedBy error  // the damage before which the plan ends
-	elsewhere []lack // what other folders show to be missing
+	elsewhere []lack // the missing data that other folders reveal
 }
 
 // NewPlan finds the objects for a target. It returns an [InexactError] if the archive does not show what
@@ -268,10 +278,10 @@ var ErrEmpty = errors.New("there is no snapshot")
 // ErrEarlier is returned by [NewPlan] if the target is before the first snapshot of the cluster.
 var ErrEarlier = errors.New("the archive begins later")
 
-// earlierError is [ErrEarlier] with the first point that can be restored.
+// earlierError wraps [ErrEarlier], and names the first point that can be restored.
 type earlierError struct {
 	oldest     Snapshot
-	byRevision bool
+	byRevision bool // the target is a revision, and not a time
 }
 
 func (e earlierError) Error() string {
@@ -288,7 +298,7 @@ func (e earlierError) remedy() string {
 	return "choose a later time; the earliest is --at '" + utc(e.oldest.Time) + "'"
 }
 
-// absentError marks an error that says that the archive lacks the target.
+// absentError wraps an error which means that the archive lacks the target. See [LacksTarget].
 type absentError struct{ error }
 
 func (a absentError) Unwrap() error { return a.error }

@@ -22,7 +22,7 @@ var (
 	ErrTooLarge = errors.New("etcd has sent too many changes at once")
 )
 
-// CompactedError is [ErrCompacted] with the revision of the compaction.
+// CompactedError wraps [ErrCompacted], and names the revision of the compaction.
 type CompactedError struct{ Revision int64 }
 
 // Error implements [error].
@@ -31,105 +31,118 @@ func (e CompactedError) Error() string { return fmt.Sprintf("%v up to %d", ErrCo
 // Unwrap returns [ErrCompacted].
 func (CompactedError) Unwrap() error { return ErrCompacted }
 
-// Etcd is the cluster that is archived.
+// Etcd reads the cluster that is archived.
 type Etcd interface {
-	// State reads through quorum.
+	// State reads the cluster's state through quorum.
 	State(ctx context.Context) (State, error)
-	// Watch delivers the events of all keys from a revision on.
+	// Watch delivers the events of all keys, starting at a revision.
 	Watch(ctx context.Context, revision int64) (Watch, error)
 	// WatchCopy delivers the events from a copy of a member's database, and then returns [io.EOF].
 	// The copy has every write that was acknowledged before the call.
 	WatchCopy(ctx context.Context, revision int64) (Watch, error)
-	// LeaseTTLs returns the granted TTL of each lease in seconds, or 0 if there is none. With an error it returns those that it knows.
+	// LeaseTTLs returns the granted TTL of each lease in seconds, or 0 for a lease that does not
+	// exist. After an error, the map has the TTLs that were read before the error.
 	LeaseTTLs(ctx context.Context, ids []int64) (map[int64]int64, error)
-	// Snapshot takes a snapshot, and returns it when it is complete.
+	// Snapshot takes a snapshot, and returns when the snapshot is complete.
 	Snapshot(ctx context.Context) (Database, error)
-	// SnapshotAt takes a snapshot without the revisions after one, or returns [ErrCompacted].
+	// SnapshotAt takes a snapshot that ends at a revision, or returns [ErrCompacted].
 	SnapshotAt(ctx context.Context, revision int64) (Database, error)
-	// HashKV returns the hash of a revision after the compaction of another one, or [ErrCompacted].
-	// See [HashFile].
+	// HashKV returns the hash of revision after a compaction at compact, or [ErrCompacted]. See
+	// [HashFile].
 	HashKV(ctx context.Context, revision, compact int64) (Hash, error)
-	// Newest returns those of the keys that exist.
+	// Newest returns the current state of the given keys. Absent keys are left out.
 	Newest(ctx context.Context, keys []string) ([]*mvccpb.KeyValue, error)
-	// KeyAt returns a key as it was at a revision, or nil, or [ErrCompacted].
+	// KeyAt returns the state of a key at a revision, or nil if the key was absent. The error is
+	// [ErrCompacted] if the revision is compacted.
 	KeyAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error)
-	// Agree returns [ErrMembersDiffer] if the members that respond have different hashes at a revision.
+	// Agree returns [ErrMembersDiffer] if the responding members have different hashes at a
+	// revision.
 	Agree(ctx context.Context, revision int64) error
 }
 
-// State is what a cluster is at.
+// State holds the ID and the current revisions of a cluster.
 type State struct {
 	Cluster      uint64
 	Revision     int64
-	AuthRevision uint64 // 0 if the server does not tell
+	AuthRevision uint64 // 0 if the server does not report the auth revision
 	AuthEnabled  bool
-	Final        bool // of a server that has stopped. Nothing follows, and others may have written more
+	// Final is set if the state comes from a stopped server. This server writes nothing more, but
+	// other members may have later revisions.
+	Final bool
 }
 
-// Watch is a watch on all keys.
+// Watch delivers the events of all keys.
 type Watch interface {
-	// Next returns the events of one or more revisions, or none if none arrive within the time.
+	// Next returns the events of the next revisions. The result is empty if no event arrives within
+	// wait.
 	Next(ctx context.Context, wait time.Duration) ([]*mvccpb.Event, error)
-	// Continues reports whether the last revision that Next has returned has more events. The next
-	// call then returns only events of that revision. See [Part].
+	// Continues reports whether the last revision from Next has more events. If so, the next call
+	// returns only events of the same revision. See [Part].
 	Continues() bool
+	// Close ends the watch.
 	Close()
 }
 
-// Database is the file of a snapshot, as etcd has sent it. The receiver closes it.
+// Database holds the file of a snapshot, as sent by etcd. The receiver must close File.
 type Database struct {
-	Revision     int64 // in the file: the member may lag behind
+	Revision     int64 // the revision in the file; the member may lag behind the cluster
 	AuthRevision uint64
 	AuthEnabled  bool
-	Access       *Access // nil if it was not read
-	Etcd         string  // version of the server
+	Access       *Access // nil if the users and roles were not read
+	Etcd         string  // the server's version
 	Hash         *Hash
-	Present      *Hash // as if Revision were compacted: that of the keys without their past
+	Present      *Hash // the hash as if Revision were compacted: of the keys without their history
 	Size         int64
 	File         File
 }
 
-// Store contains the objects, below a prefix. Their names are like events/FOLDER/1.zst.
+// Store holds the objects of an archive. Names are relative to the archive's prefix, such as
+// events/FOLDER/1.zst.
 type Store interface {
-	// Create writes an object. It returns ErrExists, and changes nothing, if there is one.
+	// Create writes an object. If the name exists, Create changes nothing and returns [ErrExists].
 	Create(ctx context.Context, name string, content Content) error
+	// Get opens an object, or returns [ErrNotFound].
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// List returns the objects whose name begins with a prefix, is greater than after, and less than before if that is not empty. They are in order.
+	// List returns the objects whose name has the prefix, is greater than after, and is less than
+	// before. An empty before sets no upper limit. The objects are sorted by name.
 	List(ctx context.Context, prefix, after, before string) ([]Object, error)
-	// Page returns the start of List, at the cost of one request, and whether there is more.
+	// Page returns the start of List's result, at the cost of a single request, and whether more
+	// objects follow.
 	Page(ctx context.Context, prefix, after, before string) (page []Object, more bool, err error)
-	// Folders returns the names between the first and the second slash, in order.
+	// Folders returns the sorted names of the folders. The folder is the part of an object's name
+	// between the first and the second slash.
 	Folders(ctx context.Context) ([]string, error)
 	// IsSequential reports whether requests must be made one at a time, on the caller's goroutine.
 	IsSequential() bool
 }
 
-// Content is what an object is created from.
+// Content supplies the bytes of a new object.
 type Content interface {
 	io.ReaderAt
 	Size() int64
 }
 
-// Object is an object in a listing.
+// Object is an entry in a listing of a [Store].
 type Object struct {
 	Name string
 	Size int64
 }
 
-// File is a temporary file, which disappears when it is closed.
+// File is a temporary file. Close deletes the file.
 type File interface {
 	io.Writer
 	io.ReaderAt
 	io.Closer
-	// Release may free the space of the first bytes, which are not read again.
+	// Release may free the disk space of the first size bytes, which must not be read again.
 	Release(size int64)
 }
 
-// Spool is a temporary file. It may be on the disk of etcd, so it leaves space free.
+// Spool implements [File] on disk. The file may share a disk with etcd, so a write fails before the
+// disk is full.
 type Spool struct {
 	file    *os.File
 	size    int64
-	checked int64 // the size up to which the disk had space
+	checked int64 // the file size for which the disk had space at the last check
 }
 
 const spoolCheck = 16 << 20
@@ -178,7 +191,7 @@ func TempFile(dir string) (*Spool, error) {
 	return &Spool{file: f}, nil
 }
 
-// Clock is the time that a [Writer] lives in.
+// Clock supplies the time to a [Writer].
 type Clock interface {
 	Now() time.Time
 	// Sleep returns early if the context ends.

@@ -47,19 +47,19 @@ const (
 	watchBatch = 1000
 )
 
-// recentHistory is what the archive says about its last revisions.
+// recentHistory summarizes the last revisions of a folder, for a comparison with the cluster.
 type recentHistory struct {
 	revisions []revisionDigest
-	keys      []*mvccpb.KeyValue // that were changed last; see digest
-	sum       hash.Hash          // of the parts of the last revision
+	keys      []*mvccpb.KeyValue // the keys that were changed last, each as a [digest]
+	sum       hash.Hash          // the running checksum over the parts of the last revision
 }
 
 // revisionDigest identifies the events of a revision.
 type revisionDigest struct {
 	revision int64
-	sum      string
-	deletes  bool
-	memory   int64 // that a server needs to deliver them, roughly
+	sum      string // the checksum of the events
+	deletes  bool   // the revision deletes a key
+	memory   int64  // the approximate memory that a server needs to deliver the events
 }
 
 // read adds an object, and returns the end of the archive after it.
@@ -263,15 +263,15 @@ func (t *recentHistory) sameKeys(ctx context.Context, etcd Etcd, until int64) (s
 	return same, err
 }
 
-// end is the end of a folder.
+// end describes the end of a folder, from which a writer continues.
 type end struct {
 	folder string
 	head
 	recentHistory
 	snapshots []Snapshot
 	volume    volume
-	// isEndUnproven is set if the cluster has older keys or an older snapshot, and nothing is left that
-	// could show whether it has the last revision.
+	// isEndUnproven is set if the cluster matches only older keys or an older snapshot of the
+	// folder. Nothing is left to show whether the cluster has the folder's last revision.
 	isEndUnproven bool
 }
 
@@ -403,21 +403,23 @@ func (e *end) belongsTo(ctx context.Context, store Store, etcd Etcd, cluster uin
 	return false, errUnproven
 }
 
-// skippedFolder is a folder that the search has passed over.
+// skippedFolder names a folder that the cluster does not continue, and the reason.
 type skippedFolder struct {
 	folder string
 	why    error
 }
 
-// folderSearch is what the search for the folder of a cluster has found.
+// folderSearch is the result of the search for a cluster's folder.
 type folderSearch struct {
-	own     *end            // the folder that has the history of the cluster; nil: there is none
-	near    *end            // else the newest with a part of it: it may be damaged
-	folders []string        // all that the archive has
-	newest  string          // of all folders with the ID of the cluster
-	reason  error           // why the newest is not the one
+	own *end // the folder with the cluster's history; nil if there is none
+	// near is the newest folder with only a part of the cluster's history, for use if own is nil.
+	// This folder may be damaged.
+	near    *end
+	folders []string        // all folders of the archive
+	newest  string          // the newest folder with the cluster's ID
+	reason  error           // why the cluster does not continue the newest folder
 	latest  *end            // the newest folder's end
-	others  []skippedFolder // the folders that have another history, or may have
+	others  []skippedFolder // the folders that have, or may have, another history
 }
 
 func find(ctx context.Context, store Store, etcd Etcd, cluster uint64, depth int) (f folderSearch, err error) {

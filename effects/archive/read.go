@@ -21,14 +21,14 @@ import (
 // responses wait in the kernel, also the headers, which can be large.
 const ahead = 128
 
-// Revision is what one revision has changed, or a part of that.
+// Revision holds the events of a revision, or a part of the events if the revision is large.
 type Revision struct {
 	Revision int64
 	Events   []*mvccpb.Event
-	Header   *EventsHeader // of the object that contains it
-	// Damage is why [Changes] cannot read the object that begins with this revision.
+	Header   *EventsHeader // the header of the object with this revision
+	// Damage says why [Changes] cannot read the object that begins with this revision.
 	Damage error
-	offset int // of Events within the revision, if that is read in parts
+	offset int // the position of Events within a revision that is read in parts
 }
 
 // partEvents is the size of a part. One revision can delete millions of keys. Tests change it.
@@ -47,14 +47,15 @@ func (r *Revision) Earliest() time.Time {
 	return time.Unix(cmp.Or(m.After, m.Second), 0).UTC()
 }
 
+// request holds the download of an object with events.
 type request struct {
 	name      string
 	raw       io.ReadCloser // the response; nil if the request has failed
 	content   *content
 	header    EventsHeader
-	sum       string
-	err       error // of opening it
-	unchained error // set if its header does not refer to the previous one
+	sum       string // the checksum of the header
+	err       error  // the error from opening the object
+	unchained error  // set if the header does not refer to the previous object
 }
 
 // readObjects opens objects, several ahead, and passes them to each in order. It checks the chain of
@@ -210,12 +211,12 @@ func (r *request) read(after, until int64, each func(Revision) error) (int64, er
 	return last, err
 }
 
-// change is an encoded event. It is valid until the next one is read.
+// change holds an encoded event. A change is valid until the next change is read.
 type change struct {
 	revision int64
-	position int    // within the revision
-	event    []byte // an mvccpb.Event
-	kv       []byte // its mvccpb.KeyValue
+	position int    // the event's position within the revision
+	event    []byte // an encoded mvccpb.Event
+	kv       []byte // the event's encoded mvccpb.KeyValue
 	header   *EventsHeader
 }
 

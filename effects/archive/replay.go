@@ -33,8 +33,8 @@ var openOptions = &bolt.Options{NoSync: true, NoGrowSync: true, FreelistType: bo
 // appender writes changes into etcd's database.
 type appender struct {
 	leases replayedLeases
-	size   int    // the weight of the transaction
-	buffer []byte // has its records, which bbolt does not copy until it commits
+	size   int    // the [weight] of the open transaction
+	buffer []byte // holds the transaction's records, which bbolt does not copy until the commit
 }
 
 func (a *appender) append(keys *bolt.Bucket, c *change) error {
@@ -52,14 +52,15 @@ func (a *appender) append(keys *bolt.Bucket, c *change) error {
 	return keys.Put(key, record)
 }
 
-// replay appends events to a draft, and compacts it whenever it has grown, as the cluster did.
+// replay appends events to a draft. Whenever the draft has grown, replay compacts the draft, as the
+// cluster compacted its database.
 type replay struct {
 	*draft
 	appender
 	db        *bolt.DB
 	tx        *bolt.Tx
 	keys      *bolt.Bucket
-	compactAt int64 // the bytes in use at which a compaction is due
+	compactAt int64 // the number of bytes in use at which the next compaction is due
 }
 
 func (p *Plan) replay(ctx context.Context, d *draft) error {

@@ -16,14 +16,15 @@ import (
 // it up. That happens only to leases that end while no writer runs.
 const UnknownTTL = 60
 
-// replayedLeases are the leases that the headers of events name. Events do not show that a lease was
-// revoked, only that its keys were deleted. So only those that a key has at the end are written.
+// replayedLeases collects the leases from the headers of the replayed events. Events do not show
+// the revocation of a lease, only the deletion of its keys. So a lease is written to the database
+// only if a key has the lease at the end of the replay.
 type replayedLeases struct {
-	after   int64 // the revision of the snapshot
-	ttls    map[int64]int64
-	header  *EventsHeader // the last one that was read
-	kept    int           // by the last forgetUnused
-	areUsed bool          // by any event
+	after   int64           // the revision of the snapshot
+	ttls    map[int64]int64 // the granted TTLs, by lease ID
+	header  *EventsHeader   // the last header that was read
+	kept    int             // the number of leases after the last forgetUnused
+	areUsed bool            // at least one event has a lease
 }
 
 func newReplayedLeases(after int64) replayedLeases {

@@ -19,28 +19,36 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// S3 is the part of the SDK's client that the archive needs. It deletes nothing.
+// S3 is the part of the SDK's client that the archive needs. No method deletes an object.
 type S3 interface {
-	PutObject(ctx context.Context, in *s3.PutObjectInput, options ...func(*s3.Options)) (*s3.PutObjectOutput, error)
-	GetObject(ctx context.Context, in *s3.GetObjectInput, options ...func(*s3.Options)) (*s3.GetObjectOutput, error)
-	ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input, options ...func(*s3.Options)) (*s3.ListObjectsV2Output, error)
-	CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipartUploadInput, options ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error)
-	UploadPart(ctx context.Context, in *s3.UploadPartInput, options ...func(*s3.Options)) (*s3.UploadPartOutput, error)
-	CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput, options ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error)
-	AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartUploadInput, options ...func(*s3.Options)) (*s3.AbortMultipartUploadOutput, error)
+	PutObject(ctx context.Context, in *s3.PutObjectInput,
+		options ...func(*s3.Options)) (*s3.PutObjectOutput, error)
+	GetObject(ctx context.Context, in *s3.GetObjectInput,
+		options ...func(*s3.Options)) (*s3.GetObjectOutput, error)
+	ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input,
+		options ...func(*s3.Options)) (*s3.ListObjectsV2Output, error)
+	CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipartUploadInput,
+		options ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error)
+	UploadPart(ctx context.Context, in *s3.UploadPartInput,
+		options ...func(*s3.Options)) (*s3.UploadPartOutput, error)
+	CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput,
+		options ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error)
+	AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartUploadInput,
+		options ...func(*s3.Options)) (*s3.AbortMultipartUploadOutput, error)
 }
 
-// Bucket is a [Store] in S3.
+// Bucket implements [Store] in S3.
 type Bucket struct {
 	S3     S3
 	Name   string
-	Prefix string // empty, or with a slash at its end
-	// Part is the size of the parts of a large object. The default is 64 MiB, with which an object can have 640 GiB.
+	Prefix string // empty, or ending with a slash
+	// Part is the part size for the upload of a large object. The default is 64 MiB. With S3's
+	// limit of 10,000 parts, an object can then have 625 GiB.
 	Part int64
-	// Stall is how long an upload may send nothing. It replaces the deadline that suits an instance,
-	// which expects 1 MiB a second. Zero keeps that deadline.
+	// Stall is how long an upload may send nothing. This limit replaces the default deadline, which
+	// suits an instance and expects 1 MiB a second. Zero keeps the default deadline.
 	Stall time.Duration
-	// Sequential is for a caller that has only one goroutine.
+	// Sequential is the result of [Store.IsSequential], for a caller with a single goroutine.
 	Sequential bool
 }
 
@@ -182,15 +190,16 @@ func (b *Bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return d, nil
 }
 
-// download continues after an interruption, and after a connection that delivers nothing.
+// download reads an object. If the connection breaks or delivers nothing, the download continues
+// with a new request.
 type download struct {
-	ctx    context.Context //nolint:containedctx // a reader has no other way to receive it
+	ctx    context.Context //nolint:containedctx // a reader has no other way to receive a context
 	cancel context.CancelFunc
 	bucket *Bucket
 	key    string
 	body   io.ReadCloser
-	at     int64
-	failed int
+	at     int64 // the number of bytes read
+	failed int   // the number of retries since the last byte arrived
 }
 
 func (d *download) open() error {
@@ -341,7 +350,8 @@ func mapError(err error) error {
 	return err
 }
 
-// s3Error is an error of S3 whose text is the same each time. That of the SDK contains the ID of the request.
+// s3Error wraps an error of S3, so that the same error always has the same text. The SDK's text
+// contains the request ID.
 type s3Error struct {
 	smithy.APIError
 	err error

@@ -71,8 +71,9 @@ func lastObjects(ctx context.Context, store Store, folder string, after, sparse,
 	return objects, err
 }
 
-// border is a range of revisions in which objects turn from early to late. Its ends are the
-// revisions with which an early and a late object begin, unless there is none in the range.
+// border is a range of revisions in which a search looks for the step from early to late objects.
+// early is the first revision of an early object, and late is the first revision of a late object.
+// An end keeps its initial value if the range has no such object.
 type border struct{ early, late int64 }
 
 // narrow bisects a border until no object lies within it. isEarly gets nil for an unreadable header.

@@ -129,13 +129,13 @@ func (w *Writer) due(state State) (why, dir string) {
 	return "", ""
 }
 
-// newest are the snapshots that decide when the next one is due.
+// newest holds the snapshots from which a writer decides when the next snapshot is due.
 type newest struct {
-	Snapshot
-	kept Snapshot // the newest that never expires
-	auth auth     // in the kept one
-	size int64    // of the newest, uncompressed; 0 if it cannot be read
-	all  []Snapshot
+	Snapshot            // the newest snapshot
+	kept     Snapshot   // the newest snapshot that never expires
+	auth     auth       // the state of authentication in kept
+	size     int64      // the uncompressed size of the newest snapshot; 0 if unreadable
+	all      []Snapshot // all snapshots of the folder
 }
 
 // firstFrom returns the first snapshot of a revision or a later one; zero if there is none.
@@ -231,13 +231,15 @@ func (w *Writer) take(ctx context.Context, state State, why, dir string) error {
 	return w.store(ctx, upload{Database: db, before: state, folder: folder, dir: dir, why: why, began: began})
 }
 
-// upload is a snapshot on its way to the store.
+// upload holds a snapshot that was taken, but is not stored yet.
 type upload struct {
 	Database
-	before           State // the cluster before the snapshot
+	before           State // the cluster's state before the snapshot was taken
 	folder, dir, why string
 	began            time.Time
-	at               time.Time // for the name and the header; zero: when the snapshot is complete
+	// at is the time for the snapshot's name and header. If at is zero, the time when the snapshot
+	// was complete is used.
+	at time.Time
 }
 
 // store writes a snapshot that was taken.

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SpooledKeys are [SortedKeys] in a temporary file. Each takes 8 bytes of memory.
+// SpooledKeys implements [SortedKeys] in a temporary file. Each key takes 8 bytes of memory.
 type SpooledKeys struct {
 	file    File
-	offsets []int64 // of each key, and of the end
+	offsets []int64 // the offset of each key in the file, followed by the file's size
 }
 
 // SpoolKeys writes the keys that read delivers in order. They are valid until the file is closed.

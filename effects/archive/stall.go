@@ -15,7 +15,7 @@ const OperatorStall = 2 * time.Minute
 // ErrStalled is wrapped by the error of [WhileMoving].
 var ErrStalled = errors.New("the transfer has made no progress")
 
-// Movement reports the progress of a transfer.
+// Movement reports that a transfer has made progress. See [WhileMoving].
 type Movement func()
 
 // WhileMoving runs a transfer for as long as it takes, and cancels it once it reports no progress
@@ -40,6 +40,7 @@ func (m Movement) Writer(to io.Writer) io.Writer {
 	return io.MultiWriter(to, writeCounter(func(int) { m() }))
 }
 
+// progressReader reports each read of an upload's content as progress.
 type progressReader struct {
 	content io.ReaderAt
 	moved   Movement

@@ -16,7 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Stopped is the data directory of a server that has stopped. It implements [Etcd], so that [Writer.Finish] can archive what the server has written last.
+// Stopped reads the data directory of a stopped server. Stopped implements [Etcd], so that
+// [Writer.Finish] can archive the server's last writes.
 type Stopped struct {
 	db      *bolt.DB
 	cluster uint64
@@ -190,7 +191,8 @@ func WatchFile(file *Spool, revision int64) (Watch, error) {
 	return &fileRecords{records: records{db: db, next: recordKey(revision, 0, false)}, file: file}, nil
 }
 
-// fileRecords owns its database.
+// fileRecords is like [records], but owns the database: Close closes the database and deletes the
+// file.
 type fileRecords struct {
 	records
 	file *Spool
@@ -202,11 +204,11 @@ func (r *fileRecords) Close() {
 	r.file.Close()
 }
 
-// records reads the events of a watch from a database.
+// records implements [Watch] by reading the events from a database.
 type records struct {
 	db   *bolt.DB
-	next []byte // no earlier record is left
-	last Part   // that was returned
+	next []byte // the database key at which the next read starts
+	last Part   // the part that Next returned last
 }
 
 // Continues implements [Watch].

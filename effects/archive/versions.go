@@ -9,11 +9,11 @@ import (
 )
 
 // oldVersions marks the obsolete records in a range of revisions: deletions, and versions that a
-// later record has replaced. It takes one bit for each record.
+// later record has replaced. Each record takes a single bit.
 type oldVersions struct {
-	bits    []byte // from the last record to the first
-	records int
-	count   int
+	bits    []byte // ordered from the last record to the first
+	records int    // the number of records in the range
+	count   int    // the number of obsolete records
 }
 
 // has reports whether a record is old. i counts from the first, as in [eachRecord].
@@ -52,10 +52,10 @@ func findOldVersions(tx *bolt.Tx, from, to int64, limit int) *oldVersions {
 	return old
 }
 
-// position is a record, by the key of the next one and by its distance from the last.
+// position identifies a record during a backward search of a database.
 type position struct {
-	after []byte
-	i     int
+	after []byte // the database key of the following record
+	i     int    // the distance from the last record
 }
 
 // search is one pass. It returns the first record whose key it could not remember, or nil.
@@ -97,7 +97,8 @@ func recordsBefore(tx *bolt.Tx, key []byte, from int64) iter.Seq2[[]byte, []byte
 	}
 }
 
-// keyID identifies a key. The seeds are random, so no client can choose two keys with the same ID.
+// keyID identifies a key by two hashes. The seeds are random, so no client can choose two keys with
+// the same ID.
 type keyID [2]uint64
 
 var keySeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}

@@ -2,10 +2,10 @@ package archive
 
 import "slices"
 
-// volume has the uncompressed sizes of the archived events that a restore would replay.
+// volume lists the uncompressed sizes of the archived events that a restore would replay.
 type volume []stretch
 
-// stretch is the size of some events that end with a revision.
+// stretch holds the last revision and the uncompressed size of some consecutive events.
 type stretch struct{ last, size int64 }
 
 // after returns the volume that follows the snapshot of a revision.

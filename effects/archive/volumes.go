@@ -19,12 +19,12 @@ const (
 	volumeCopyFormat = 1
 )
 
-// MemberVolumes records that an instance has data of a cluster on one of its EBS volumes.
+// MemberVolumes records the EBS volumes on which an instance may have a cluster's data.
 type MemberVolumes struct {
 	Cluster  uint64
 	Instance string
-	Zone     string   // availability zone
-	Volumes  []string // the likeliest first
+	Zone     string   // the availability zone
+	Volumes  []string // the volume IDs, starting with the most likely to have the data
 }
 
 // RecordVolumes stores a record. The object's name has all fields, so one listing reads all records.
@@ -53,7 +53,7 @@ func IsVolumeID(name string) bool {
 	return ok && (len(digits) == 8 || len(digits) == 17) && strings.Trim(digits, "0123456789abcdef") == ""
 }
 
-// VolumeCopy describes the copy of one data directory from a member's volume.
+// VolumeCopy describes the copy of a data directory from a member's volume.
 type VolumeCopy struct {
 	Format   int      `json:"format"`
 	Cluster  string   `json:"cluster"`
