@@ -1,5 +1,6 @@
-// Package agent runs the control loop of a daemon. Each turn observes, decides and executes. One goroutine does this and owns the state machine;
-// everything that arrives from outside (an answer, the exit of etcd, a signal) wakes it.
+// Package agent runs the control loop of a daemon. Each turn of the loop observes, decides and
+// executes. A single goroutine runs the loop and owns the state machine. Every event from outside
+// wakes this goroutine: a response, the exit of etcd, or a signal.
 package agent
 
 import (
@@ -14,38 +15,43 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// Observer collects the facts for the decisions. It never blocks: it returns what is known now, with its age.
+// Observer collects the facts for the decisions. Its methods never block.
 type Observer interface {
-	// Observe returns the latest facts.
+	// Observe returns the facts that are known now, with their age.
 	Observe() states.Observation
-	// Refresh starts requests to the sources whose facts are older than the decision needs.
+	// Refresh starts a request to each source whose facts are older than the decision needs.
 	Refresh(needs states.Needs)
 }
 
-// Executor executes commands. It never blocks: it starts them, and a later observation shows the result. It drops a command whose lane is busy; the next
-// decision contains it again.
+// Executor executes the commands of the decisions.
 type Executor interface {
+	// Execute starts the commands and never blocks. A later observation shows the result. If a
+	// command's lane is busy, Execute drops the command, and the next decision contains the command
+	// again.
 	Execute(commands []states.Command)
 }
 
-// Agent is the control loop of one daemon.
+// Agent runs the control loop of a daemon.
 type Agent struct {
-	machine  *states.Machine
-	step     func(*states.Observation) (states.Decision, error) // Step of the machine; replaced by tests
+	machine *states.Machine
+	// step is the machine's Step method. Tests replace the function.
+	step     func(*states.Observation) (states.Decision, error)
 	observer Observer
-	executor Executor // nil: dry run, nothing is executed
+	executor Executor // nil in a dry run, which executes nothing
 	journal  *Journal
 
-	// Turned, if not nil, is called at the end of each turn, on the deciding goroutine. The next turn reuses both arguments, so it must copy what it
-	// keeps.
+	// Turned, if not nil, is called at the end of each turn, on the loop's goroutine. The next turn
+	// overwrites both arguments, so Turned must copy any value that is needed later.
 	Turned func(*states.Observation, *states.Decision)
 
-	// The facts and the decision of the latest turn. Both are large; they are here so that a turn does not allocate them.
+	// facts and decision belong to the latest turn. Both are large, so the agent reuses these
+	// fields instead of allocating in every turn.
 	facts    states.Observation
 	decision states.Decision
 }
 
-// New returns an agent in state Discovering. With a nil executor it only observes and decides.
+// New returns an agent in the state Discovering. If executor is nil, the agent only observes and
+// decides.
 func New(config states.Config, observer Observer, executor Executor, journal *Journal) (*Agent, error) {
 	machine, err := states.New(config)
 	if err != nil {
@@ -57,18 +63,20 @@ func New(config states.Config, observer Observer, executor Executor, journal *Jo
 // State returns the current state.
 func (a *Agent) State() states.State { return a.machine.State() }
 
-// Turn observes, decides and starts the commands. An error is a bug in package states, and means that nothing was started.
+// Turn observes, decides and starts the commands. An error indicates a bug in package states. After
+// an error, no command was started.
 func (a *Agent) Turn() (states.Decision, error) {
 	var err error
 	a.facts = a.observer.Observe()
-	if a.decision, err = a.decide(); err != nil {
+	a.decision, err = a.decide()
+	if err != nil {
 		return a.decision, fmt.Errorf("decide: %w", err)
 	}
 	a.finish()
 	return a.decision, nil
 }
 
-// finish executes the decision and requests the facts that it needs.
+// finish logs the decision, starts its commands, and requests the facts for the next turn.
 func (a *Agent) finish() {
 	a.journal.Record(a.facts.Now, &a.decision)
 	if a.executor != nil {
@@ -80,8 +88,12 @@ func (a *Agent) finish() {
 	}
 }
 
-// Run takes turns until a decision is the last one, or ctx ends. A turn follows at once when something arrives in the inbox (an answer, the exit of
-// etcd, a signal), and otherwise when the decision needs new facts. A failed decision does not end it.
+// Run takes turns until a decision is Done, or until ctx ends. A failed decision does not end the
+// loop.
+//
+// Each function in the inbox delivers an event from outside: a response, the exit of etcd, or a
+// signal. The next turn starts immediately after an event. Without an event, the next turn starts
+// when the decision needs new facts.
 func (a *Agent) Run(ctx context.Context, inbox <-chan func()) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -105,7 +117,8 @@ func (a *Agent) Run(ctx context.Context, inbox <-chan func()) error {
 	}
 }
 
-// drain takes everything else that has arrived, so that answers which arrive together need only one turn.
+// drain delivers the events that are waiting in the inbox, so that a single turn handles all events
+// that arrived together.
 func drain(inbox <-chan func()) {
 	for {
 		select {
@@ -117,29 +130,32 @@ func drain(inbox <-chan func()) {
 	}
 }
 
-// Journal logs the decisions, one line for each that differs from the last.
+// Journal logs each decision that differs from the previous decision.
 type Journal struct {
 	log       zerolog.Logger
 	dryRun    bool
-	last      decisionSummary
-	reports   []states.Report // as last logged
+	last      decisionSummary // the last decision that was logged
+	reports   []states.Report // the last reports that were logged
 	lastFault string          // the error of the last failed decision
 	onChange  func(time.Time, *states.Decision)
 }
 
-// decisionSummary has the parts of a decision that are compared with the last one.
+// decisionSummary holds the parts of a decision that the journal compares with the previous
+// decision.
 type decisionSummary struct {
 	to       states.State
 	why      string
 	commands string
 }
 
-// NewJournal returns a journal that writes to log. onChange, if not nil, is called with every decision that is logged.
+// NewJournal returns a journal that writes to log. If onChange is not nil, the journal calls
+// onChange with every decision that is logged.
 func NewJournal(log zerolog.Logger, dryRun bool, onChange func(time.Time, *states.Decision)) *Journal {
 	return &Journal{log: log, dryRun: dryRun, onChange: onChange}
 }
 
-// Record logs the decision if it differs from the last.
+// Record logs a decision if its state, reason, commands or reports differ from the previous
+// decision.
 func (j *Journal) Record(now time.Time, d *states.Decision) {
 	if len(d.Path) == 0 && len(d.Commands) == 0 && d.Why == j.last.why && len(d.Reports) == 0 && len(j.reports) == 0 {
 		j.last.commands = ""
@@ -149,24 +165,25 @@ func (j *Journal) Record(now time.Time, d *states.Decision) {
 	for i, c := range d.Commands {
 		commands[i] = c.String()
 	}
-	l := decisionSummary{to: d.To, why: d.Why, commands: strings.Join(commands, "\n")}
-	decided, reported := l != j.last, !slices.Equal(d.Reports, j.reports)
-	if !decided && !reported {
+	summary := decisionSummary{to: d.To, why: d.Why, commands: strings.Join(commands, "\n")}
+	decisionChanged := summary != j.last
+	reportsChanged := !slices.Equal(d.Reports, j.reports)
+	if !decisionChanged && !reportsChanged {
 		return
 	}
-	j.last = l
+	j.last = summary
 	if j.onChange != nil {
 		j.onChange(now, d)
 	}
-	if decided {
+	if decisionChanged {
 		j.write(d, commands)
 	}
-	if reported {
+	if reportsChanged {
 		j.report(d.Reports)
 	}
 }
 
-// report writes one line for each new report, and one for each code that is no longer reported.
+// report logs a line for each new report, and a line for each code that is no longer reported.
 func (j *Journal) report(reports []states.Report) {
 	for _, r := range reports {
 		if !slices.Contains(j.reports, r) {
@@ -182,6 +199,7 @@ func (j *Journal) report(reports []states.Report) {
 	j.reports = reports
 }
 
+// write logs the line of a decision.
 func (j *Journal) write(d *states.Decision, commands []string) {
 	e := j.log.Info()
 	if len(commands) > 0 {

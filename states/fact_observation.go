@@ -2,66 +2,101 @@ package states
 
 import "time"
 
-// Observation is the complete input of a decision. Each part says whether it is known. The zero value knows nothing.
-// Slices are sorted by their first field. They and the map do not change after the observation.
+// Observation holds all facts from which a daemon decides in a turn. Each fact shows whether its
+// value is known, and in the zero Observation every fact is unknown.
+//
+// Slices are sorted by the first field of their elements. The slices and the map never change after
+// the observation is made.
 type Observation struct {
-	Now             time.Time      // when the turn began
-	Name            string         // of the cluster: first label of its DNS names, and part of its bootstrap token; empty while unknown
-	Self            Self           // the ID and address of this instance
-	Wanted          MinorVersion   // the minor this instance is configured to run
-	Exact           Version        // the exact version, if the configuration names one; else unknown
-	WantedSince     time.Time      // when Wanted, Exact, Trust or PlainHTTP was last configured
-	WantedWithin    time.Duration  // how much later other instances may read the same setting
-	Servers         []MinorVersion // the minors whose servers are installed here, ascending
-	Patches         []Version      // the versions of those servers, as far as known
-	Group           Group          // the auto-scaling group and its instances, as AWS reports them
-	Ingress         Ingress        // the sources that the security group of this instance allows
-	Peers           []Peer         // the answers of the other instances of the group on their peer ports
-	Polled          time.Time      // when the peers were last queried
-	ServerSeenAt    time.Time      // when a member of a formed cluster last answered, or could have, because nothing was queried for a while
-	Claim           Claim          // the durable record of the instances that form, or have formed, this cluster
-	Holders         Holders        // which other instances are known to have data
-	Disk            Disk           // the data directory of this instance
-	Aside           Aside          // the data directories that no server runs on any more
-	RecordedVolumes RecordVolumes  // the last such command of this daemon
-	Process         Process        // the etcd process of this instance
-	Cluster         Cluster        // the running cluster, as etcd reports it
-	Service         Service        // which members serve clients
-	Shedding        bool           // the clients of the local server are being shed
-	Speeds          []Speed        // of the member of this instance, and on the leader of all that are healthy
-	Access          Access         // the users and roles of the local server
-	AuthEnabledFor  uint64         // the cluster whose authentication this daemon has enabled
-	DaemonLeases    DaemonLeases   // which members have a daemon
-	Join            Join           // this instance's attempt to join
-	DNS             DNS            // what is published in the hosted zone
-	Ending          Ending         // whether this daemon or this instance is being stopped
-	Upkeep          Upkeep         // what this daemon has last done for a healthy cluster
-	Archive         Archive        // the writer that archives the cluster
-	Mark            Mark           // when a cluster last had a quorum and a complete archive
-	Verification    Verification   // the last verification of the archive
-	ArchiveMatch    ArchiveMatch   // which members the archive agrees with
-	ArchiveAccess   ArchiveAccess  // whether this instance reaches the archive
-	Earlier         Earlier        // archived data for a first cluster
-	NewKey          string         // the CA keys that the group's tag names, if this daemon is to start again with them
-	HasCertificates bool           // this instance has valid certificates from the CA key, for a server that is to use them
-	Trust           Trust          // the CA keys that the group's tag names, once this instance has certificates for a server that trusts them
-	PlainHTTP       Fact           // whether the group's tag lets clients use plain HTTP in a cluster that moves to TLS; unknown if there is none
+	Now time.Time // when the turn began
+	// Name is the cluster's name, or empty while unknown. The name is the first label of the
+	// cluster's DNS names, and a part of the bootstrap token.
+	Name string
+	Self Self // the ID and address of this instance
 
-	Rebooted map[string]time.Time // when any daemon last had an instance rebooted since the cluster has served, by its ID
-	Failures []Failure            // requests and commands that keep failing, by What
+	// The etcd versions.
+
+	Wanted       MinorVersion   // the minor version that this instance is configured to run
+	Exact        Version        // the configured patch version; unknown if none is configured
+	WantedSince  time.Time      // when Wanted, Exact, Trust or PlainHTTP was last configured
+	WantedWithin time.Duration  // how much later other instances may read the same setting
+	Servers      []MinorVersion // the minor versions of the installed etcd servers, ascending
+	Patches      []Version      // the exact versions of the installed servers, where known
+
+	// AWS and the other instances.
+
+	Group   Group     // the Auto Scaling group and its instances, as AWS reports them
+	Ingress Ingress   // the sources that this instance's security group allows
+	Peers   []Peer    // the responses of the group's other instances on their peer ports
+	Polled  time.Time // when the peers were last queried
+	// ServerSeenAt is when a member of a formed cluster last responded. A long pause between two
+	// queries counts as a response, because a member may have been running during the pause.
+	ServerSeenAt time.Time
+	Claim        Claim   // the durable record of the instances that form or formed the cluster
+	Holders      Holders // the other instances that are known to have data
+
+	// This instance's disk and etcd process.
+
+	Disk            Disk          // the data directory
+	Aside           Aside         // the data directories that were moved away, and their review
+	RecordedVolumes RecordVolumes // the last [RecordVolumes] command that this daemon executed
+	Process         Process       // the etcd process
+
+	// The running cluster, and what this daemon does for the cluster.
+
+	Cluster        Cluster      // the running cluster, as etcd reports it
+	Service        Service      // which members serve clients
+	Shedding       bool         // this daemon resets the local server's client connections
+	Speeds         []Speed      // the local member's speed; on the leader, every healthy member's
+	Access         Access       // the users and roles of the local server
+	AuthEnabledFor uint64       // the ID of the cluster in which this daemon enabled authentication
+	DaemonLeases   DaemonLeases // which members have a daemon
+	Join           Join         // this instance's attempt to join
+	DNS            DNS          // the records in the hosted zone
+	Ending         Ending       // whether this daemon or this instance is being stopped
+	Upkeep         Upkeep       // the last maintenance that this daemon did for a healthy cluster
+
+	// The archive.
+
+	Archive       Archive       // the state of this daemon's archive writer
+	Mark          Mark          // when a cluster last had a quorum and a complete archive
+	Verification  Verification  // the last verification of the archive
+	ArchiveMatch  ArchiveMatch  // which members have the same data as the archive
+	ArchiveAccess ArchiveAccess // whether this instance can reach the archive
+	Earlier       Earlier       // archived data from which the group's first cluster can start
+
+	// TLS.
+
+	// NewKey has the CA keys from the group's tag if the daemon must restart to use the keys.
+	// Otherwise NewKey is empty.
+	NewKey string
+	// HasCertificates reports whether this instance has valid certificates from the CA key. The
+	// field is set only while the local server has a step of the change to TLS left.
+	HasCertificates bool
+	// Trust has the CA keys from the group's tag, as soon as this instance has the certificates for
+	// a server that trusts these keys.
+	Trust Trust
+	// PlainHTTP reports whether the group's tag lets clients use plain HTTP in a cluster that
+	// changes to TLS. Without the tag, the fact is unknown.
+	PlainHTTP Fact
+
+	// Rebooted maps an instance ID to the time of the last reboot that any daemon requested.
+	// Reboots from before the cluster last served clients are left out.
+	Rebooted map[string]time.Time
+	Failures []Failure // the requests and commands that keep failing, sorted by What
 }
 
-// Failure is a request or a command that has failed every time since its last success.
+// Failure describes a request or command that has failed every time since its last success.
 type Failure struct {
-	What        string // "hosted zone", "publish DNS"
-	Code        Code   // of its report
-	Error       string
-	Since       time.Time
-	At          time.Time // when it last failed
-	IsTransient bool      // this error ends without an operator
+	What        string    // the request or command, such as "hosted zone" or "publish DNS"
+	Code        Code      // the code under which the failure is reported
+	Error       string    // the text of the last error
+	Since       time.Time // the time of the first failure
+	At          time.Time // the time of the last failure
+	IsTransient bool      // the last error needs no operator, and so is not reported
 }
 
-// The What of the [Failure] of those commands whose failure a rule depends on.
+// These are the values of [Failure.What] on which a rule depends.
 const (
 	PublishDNSFailure  = "publish DNS"
 	CreateClaimFailure = "create claim"
@@ -69,17 +104,22 @@ const (
 	RebootFailure      = "reboot instances"
 )
 
-// Self identifies this instance. The source is the instance metadata service. While that does not answer, it is the
-// record beside the data directory, if that record was provably written by this instance ([Disk.Own]). Member names are
-// instance IDs.
+// Self identifies this instance. The instance ID is also the name of the instance's etcd member.
+//
+// The values come from the instance metadata service. While the service does not respond, the
+// values come from the record beside the data directory, but only if this instance provably wrote
+// the record ([Disk.Own]).
 type Self struct {
-	ID      string // i-0123456789abcdef0; empty while unknown
-	Address string // IPv4 address, the private one unless [Config.Public]; peer and client URLs contain it
+	ID string // such as i-0123456789abcdef0; empty while unknown
+	// Address is the IPv4 address in the member's peer and client URLs. The address is private
+	// unless [Config.Public] is set.
+	Address string
 }
 
-// Local returns what the server of this instance reports.
+// Local returns what the etcd server on this instance reports.
 func (o *Observation) Local() *Local { return &o.Cluster.Local }
 
+// later returns the later of two times.
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a

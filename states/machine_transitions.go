@@ -2,15 +2,16 @@ package states
 
 import "slices"
 
-// Edge is one transition in the diagram.
+// Edge is a transition of the state machine: in state From, the event On leads to state To.
 type Edge struct {
 	From State
 	On   Event
 	To   State
 }
 
-// edges is the only table of transitions: looplab/fsm runs it, and the diagram is drawn from it. Every daemon starts in
-// Discovering. Its state is not stored on disk, because everything it needs can be observed.
+// edges is the only table of transitions. looplab/fsm runs the table, and the diagram is drawn from
+// the same table. Every daemon starts in Discovering. The state is not stored on disk, because a
+// new daemon can observe every fact that the rules need.
 var edges = []Edge{
 	{Discovering, FoundData, Running},
 	{Discovering, FoundCluster, Joining},
@@ -44,15 +45,16 @@ var edges = []Edge{
 // Edges returns the transitions, in the order of the table.
 func Edges() []Edge { return slices.Clone(edges) }
 
-// Edges returns the edges that a decision has taken.
+// Edges returns the transitions that the decision took, in order.
 func (d *Decision) Edges() (taken []Edge) {
-	at := d.From
+	state := d.From
 	for _, event := range d.Path {
-		i := slices.IndexFunc(edges, func(e Edge) bool { return e.From == at && e.On == event })
+		i := slices.IndexFunc(edges, func(e Edge) bool { return e.From == state && e.On == event })
 		if i < 0 {
 			return taken // not an edge of the state machine
 		}
-		taken, at = append(taken, edges[i]), edges[i].To
+		taken = append(taken, edges[i])
+		state = edges[i].To
 	}
 	return taken
 }

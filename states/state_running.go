@@ -2,7 +2,8 @@ package states
 
 import "fmt"
 
-// run keeps the server of a member running. A restart needs neither AWS nor the peers.
+// run decides in the state Running, which keeps the member's etcd server running. A restart of the
+// server needs neither AWS nor the peers.
 func (t *turn) run() verdict {
 	switch {
 	case t.holdsUpgradeLock():
@@ -16,8 +17,10 @@ func (t *turn) run() verdict {
 	missesRemoval := !t.Process.Stopping && t.missesRemoval()
 	if missesRemoval {
 		v.needs = joinNeeds()
-		v.needs.Zone = slow // the claim can confirm it
-		v.report(RemovalNotConfirmed, "the member list lacks this member, but it may still be a quorum with other voters that it knew: do not terminate this instance, because it may have newer data")
+		v.needs.Zone = slow // the claim can confirm the removal
+		v.report(RemovalNotConfirmed, "the member list lacks this member, "+
+			"but it may still be a quorum with other voters that it knew: "+
+			"do not terminate this instance, because it may have newer data")
 	}
 	switch {
 	case local.Protected:
@@ -25,15 +28,19 @@ func (t *turn) run() verdict {
 	case missesRemoval && t.isRemovalConfirmed():
 		return t.stopRemoved()
 	case local.Answers != Yes:
-		v.why, v.needs.Cluster = "etcd is running but does not answer yet", fast
+		v.why = "etcd is running but does not answer yet"
+		v.needs.Cluster = fast
 		t.lookForOthers(&v)
-		if t.Process.Exits >= failedStarts && t.Now.Sub(t.Process.Started) < reportAfter { // else no report would stand between two exits
-			v.report(EtcdCrashLoop, fmt.Sprintf("etcd exited %d times in a row, and does not answer yet", t.Process.Exits))
+		// Without this report, a crash loop would go unreported between two exits.
+		if t.Process.Exits >= failedStarts && t.Now.Sub(t.Process.Started) < reportAfter {
+			text := fmt.Sprintf("etcd exited %d times in a row, and does not answer yet", t.Process.Exits)
+			v.report(EtcdCrashLoop, text)
 		}
 	case local.Learner:
 		return move(StillLearner, "the member is still a learner")
 	case local.Leader == 0:
-		v.why, v.needs.Cluster = "etcd reports no leader", fast
+		v.why = "etcd reports no leader"
+		v.needs.Cluster = fast
 	case local.Leader == local.MemberID:
 		return move(WonLeadership, "etcd is the leader")
 	default:

@@ -1,5 +1,6 @@
-// Package command turns the declaration of a command into its behaviour. A command says what it is, and
-// gets its common flags, its target, relaying, its event and its dry run from here.
+// Package command derives the behavior of a command from the command's declaration, a [Spec]. The
+// package adds the common flags, finds the cluster, relays the command to an instance if necessary,
+// records the event, and handles the dry run.
 package command
 
 import (
@@ -8,88 +9,115 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/relay"
 )
 
-// Spec declares a command. The zero value reads the AWS API with the caller's permissions.
+// Spec declares a command. The zero value declares a command that reads the AWS API with the
+// caller's permissions.
 type Spec struct {
-	Needs       Place
-	Credentials Role
-	Changes     Change
-	Prints      Output
+	Needs       Place  // what the command must reach
+	Credentials Role   // whose AWS permissions the command needs
+	Changes     Change // whether and how the command changes the cluster
+	Prints      Output // what kind of output the command prints
 
-	Lists bool // it has --json, which it handles itself unless it changes something
-	// Checks says that its exit code is a verdict, so any other failure has its own.
-	Checks  bool
-	Endless bool // it runs until it is stopped, so its silence is no wait
-	// Resumes is for a long change. On an instance it outlives its caller, and the same words attach
-	// to it again. Its dry run, like any other command, runs afresh and ends with its caller.
+	// Lists gives the command the flag --json. If Changes is [Nothing] for a call, the command
+	// prints its own JSON. Otherwise the JSON is the plan, as for any other change.
+	Lists bool
+	// Checks marks a command whose exit code is a verdict. A failure to reach a verdict gets a
+	// separate exit code.
+	Checks bool
+	// Endless marks a command that runs until the user stops the program. Such a command gets no
+	// progress line after a long silence.
+	Endless bool
+	// Resumes marks a long change. On an instance, the change continues without its caller, and the
+	// same command line attaches to the change again. A dry run, like any other command, starts
+	// afresh and ends with its caller.
 	Resumes bool
 
-	// HasName reports whether the first of its arguments is the name of a cluster. A command without
-	// [cobra.Command.Args] has no others, and one with Args alone takes only --stack.
-	HasName       func(args []string) bool
-	HasPublicArgs bool // they are no keys, so its event names them
-	PassesOn      bool // the words that it does not know are for another program
-	NeedsName     bool // no variable names its cluster, and no hint omits it
+	// HasName reports whether the first argument is the name of a cluster. A command without
+	// [cobra.Command.Args] needs no HasName, because the name is its only argument. A command with
+	// Args and without HasName takes the name only from --stack.
+	HasName func(args []string) bool
+	// HasPublicArgs lets the command's event include the arguments, which must not be etcd keys.
+	HasPublicArgs bool
+	// PassesOn marks a command that passes all words but its own flags to another program.
+	PassesOn bool
+	// NeedsName requires the cluster's name on the command line. The environment variable for the
+	// name is ignored, and no hint omits the name.
+	NeedsName bool
 
-	// Prefers chooses among the instances to which it can be sent.
+	// Prefers chooses among the instances to which the command can be sent.
 	Prefers relay.Needs
-	// IfMissing is the hint for a cluster that does not exist; empty for the usual one.
+	// IfMissing replaces the usual hint for a cluster that does not exist, unless empty.
 	IfMissing string
-	// When corrects the declaration for the flags and arguments of a call. The declaration itself
-	// is the most that the command can be, because the flags follow from it.
+	// When adjusts the declaration to the flags and arguments of a call. The declaration itself
+	// must cover everything that the command can do, because the common flags are derived from the
+	// declaration before When runs.
 	When func(*Call, *Spec)
-	// Send runs instead of the command if this machine is not its place, and sends what it must.
+	// Send runs instead of the command if the command cannot run on this machine. Send then decides
+	// what is sent to an instance.
 	Send Run
 
 	directory Directory
 }
 
-// Run is the work of a command.
+// Run does the work of a command.
 type Run func(context.Context, *Call) error
 
 // Place is what a command must reach.
 type Place int
 
-// The places.
+// These are the places that a command can need.
 const (
 	AWS      Place = iota // the AWS API, while the cluster exists
 	Archive               // the archive, which outlives the cluster
-	LogGroup              // the log group, which does too; without one, an instance
-	Members               // the client ports
+	LogGroup              // the log group, which also outlives the cluster; else an instance
+	Members               // the members' client ports
 	Host                  // the disk or the daemon of an instance
-	Stack                 // CloudFormation: it gets only the name of its cluster
-	Account               // no cluster
+	Stack                 // CloudFormation; the command gets only the cluster's name
+	Account               // the AWS account; the command has no cluster
 )
 
-// Role is whose AWS permissions a command needs.
+// Role says whose AWS permissions a command needs.
 type Role int
 
-// The roles.
+// These are the roles that a command can need.
 const (
-	// Caller is for what the instance role must not permit. With that, a compromised instance could
-	// choose the CA key, or terminate the others.
+	// Caller marks a command that needs the caller's own permissions. The instance role must not
+	// have these permissions, or a compromised instance could choose the CA key or terminate the
+	// other instances.
 	Caller Role = iota
-	// Observer is a [Caller] that can query the members through an instance.
+	// Observer marks a command that runs as [Caller], and can query the members through an
+	// instance.
 	Observer
-	// Instance is for a command that can be sent to one.
+	// Instance marks a command for which the instance role is enough, so the command can be sent to
+	// an instance.
 	Instance
 )
 
-// Change is how a command changes its cluster.
+// Change says how a command changes its cluster.
 type Change int
 
-// The kinds of change. The last two take --yes, --dry-run and --json, and are recorded as events.
+// These are the kinds of change. A command with AfterPrompt or NoPrompt takes --yes, --dry-run and
+// --json, and is recorded as an event.
 const (
-	Nothing     Change = iota
-	AfterPrompt        // it shows a plan, and has it confirmed
-	NoPrompt           // it applies the change without confirmation, and shows its plan only in a dry run
+	// Nothing marks a command that only reads.
+	Nothing Change = iota
+	// AfterPrompt marks a command that shows its plan and prompts for confirmation.
+	AfterPrompt
+	// NoPrompt marks a command that applies its change without confirmation, and shows its plan
+	// only in a dry run.
+	NoPrompt
 )
 
-// Output is what a command prints. Errors and notes are always [Text].
+// Output is the kind of output that a command prints. Errors and notes are always [Text].
 type Output int
 
-// The kinds of output.
+// These are the kinds of output.
 const (
-	Text   Output = iota // control characters are replaced, and command lines name the cluster
-	Script               // for other machines: only control characters are replaced
-	Data                 // keys, values or a screen: the command escapes them
+	// Text is output for people. Control characters are replaced, and printed command lines get the
+	// cluster's name.
+	Text Output = iota
+	// Script is output for other machines. Only control characters are replaced.
+	Script
+	// Data is keys, values or a full screen. Nothing is replaced, so the command itself must escape
+	// the output.
+	Data
 )
