@@ -38,6 +38,13 @@ func groupOf(address string) int { return firstGroup + int(netip.MustParseAddr(a
 
 const firstGroup = 40000
 
+// keepsTracking makes the kernel track connections between two firewalls too. Otherwise a handshake
+// that one firewall has delayed ends unseen, and the next firewall cannot cut that connection for two
+// minutes, because its packets count as invalid.
+const keepsTracking = `table ip tracking {
+	chain out { type filter hook output priority 0; ct state invalid counter; }
+}`
+
 // startInNamespace starts a default stack with its real DNS settings, behind a caching resolver.
 func startInNamespace(ctx context.Context, t *testing.T) (*rig.Rig, *lateDNS) {
 	t.Helper()
@@ -45,6 +52,7 @@ func startInNamespace(ctx context.Context, t *testing.T) (*rig.Rig, *lateDNS) {
 		t.Skip("SKIPPED: make client-test runs this in its namespaces")
 	}
 	mustRun(t, "", "ip", "link", "set", "lo", "up")
+	mustRun(t, keepsTracking, "nft", "-f", "-")
 	daemon := filepath.Join(t.TempDir(), "daemon")
 	script := "#!/bin/sh\nexec setpriv --regid $(cat group) --clear-groups --bounding-set -all " + rigtest.Daemon(t) + ` "$@"`
 	if err := os.WriteFile(daemon, []byte(script), 0o755); err != nil {
