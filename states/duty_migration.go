@@ -9,8 +9,7 @@ import (
 // clearWayToJoin removes the member of a terminated instance while no daemon can lead. It would keep
 // every new instance out.
 func (t *turn) clearWayToJoin(v *verdict) {
-	waits := t.waitsToBeAdded() && t.hasFreshMembers()
-	if !waits || !slices.ContainsFunc(t.Cluster.Members, isExternal) || t.firstOwnVoter() != nil {
+	if !t.standsInForLeader() {
 		return
 	}
 	if removing := t.removeTerminated(v); removing != "" {

@@ -10,9 +10,11 @@ import (
 // fix, such as a failing disk or a kernel that hangs. The healthy voters must be a quorum, and those
 // that stay no more than desired. It does not wait for one replacement before it asks for the next,
 // because no instance can join while any member is unhealthy. A leaving leader does it too, because
-// it may wait for that join.
+// it may wait for that join. So does an instance that waits to join while no daemon leads.
 func (t *turn) replaceUnhealthy(v *verdict) {
-	if t.ReplaceUnhealthyAfter == 0 || !t.Local().leads() || !t.hasMemberFacts() || t.Group.Known != Yes {
+	leads := t.State != Joining && t.Local().leads() && t.hasMemberFacts()
+	isInCharge := leads || (t.standsInForLeader() && t.hasExternalLeader())
+	if t.ReplaceUnhealthyAfter == 0 || !isInCharge || t.Group.Known != Yes {
 		return
 	}
 	for i := range t.Group.Instances {

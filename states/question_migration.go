@@ -128,3 +128,16 @@ func (t *turn) firstOwnVoter() *Member {
 	}
 	return nil
 }
+
+// standsInForLeader reports whether this instance waits to join a cluster in which no daemon can lead.
+func (t *turn) standsInForLeader() bool {
+	waits := t.State == Joining && t.waitsToBeAdded() && t.hasFreshMembers()
+	return waits && slices.ContainsFunc(t.Cluster.Members, isExternal) && t.firstOwnVoter() == nil
+}
+
+// hasExternalLeader reports whether an old member leads. A voter of the group takes the leadership,
+// so this shows that the voter is unhealthy, and not only unreachable from this instance.
+func (t *turn) hasExternalLeader() bool {
+	leader, isListed := t.Cluster.Member(t.Cluster.Leader)
+	return isListed && !leader.Ours()
+}
