@@ -47,8 +47,8 @@ func (t *turn) toleratesSilence() bool {
 	silent := 0
 	for i := range t.Group.Instances {
 		in := &t.Group.Instances[i]
-		switch mayServe := in.ID != t.Self.ID && (in.Up() || in.MayRun) && !t.hasNeverVoted(in.ID, t.Cluster.Remaining); {
-		case !mayServe || t.peer(in.ID).Answers != Unknown:
+		switch {
+		case !t.mayBeOtherVoter(in) || t.peer(in.ID).Answers != Unknown:
 		case t.mustAnswer(in) && t.silentFor(in.ID) < slow: // one request can get lost
 			return false
 		default:
@@ -57,6 +57,35 @@ func (t *turn) toleratesSilence() bool {
 	}
 	isCurrent := t.Now.Sub(t.Polled) <= stalePeers && t.hasCurrentGroup()
 	return isCurrent && silent > 0 && silent <= t.Claim.Record.numberAfter(toleratesMark) && !t.hasLostRestoredData()
+}
+
+// unfencedPeer returns what an operator's restore waits for beside the silent instances; empty if
+// for nothing. A closed peer port can mean a reboot, after which the member starts its old data if AWS
+// is unavailable, and forms a quorum with the silent members. The wait ends, because the status port
+// may be closed.
+func (t *turn) unfencedPeer() string {
+	r := &t.Claim.Record
+	if !r.restores() || r.IsAutomatic() || t.Now.Sub(later(t.entered, t.ServerSeenAt)) >= totalLossWait {
+		return ""
+	}
+	silent, unfenced := 0, []string(nil)
+	for i := range t.Group.Instances {
+		switch in := &t.Group.Instances[i]; {
+		case !t.mayBeOtherVoter(in):
+		case t.peer(in.ID).Answers == Unknown:
+			silent++
+		case !t.reportsEmptyDisk(in.ID):
+			unfenced = append(unfenced, in.ID)
+		}
+	}
+	if silent == 0 || len(unfenced) == 0 || silent+len(unfenced) <= r.numberAfter(toleratesMark) {
+		return ""
+	}
+	return "waiting up to " + totalLossWait.String() + " for the daemon of " + unfenced[0] + " to move its old data away"
+}
+
+func (t *turn) mayBeOtherVoter(in *Instance) bool {
+	return in.ID != t.Self.ID && (in.Up() || in.MayRun) && !t.hasNeverVoted(in.ID, t.Cluster.Remaining)
 }
 
 // mustAnswer reports whether an instance is a running peer that the group considers healthy.
