@@ -241,9 +241,9 @@ func (s *stubDisk) RecordStart(start states.StartEtcd) error {
 }
 func (s *stubDisk) RecordJoined(string) error { return s.note("joined") }
 
-func (s *stubDisk) RecordReplaced() error { return s.note("replaced") }
-func (*stubDisk) IsLogDamaged() bool      { return false }
-func (*stubDisk) CacheDatabase()          {}
+func (s *stubDisk) RecordStop(_, _ bool) error { return s.note("stop") }
+func (*stubDisk) IsLogDamaged() bool           { return false }
+func (*stubDisk) CacheDatabase()               {}
 
 func (s *stubDisk) IsForced() bool {
 	s.logReads++

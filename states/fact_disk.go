@@ -59,6 +59,8 @@ type Disk struct {
 	RestoredWithPeers bool
 	// Replaced is set if the claim named the cluster as replaced when its server was last stopped.
 	Replaced bool
+	// Ended is set if the server was last stopped because its cluster ends with the group.
+	Ended bool
 	// LogDamaged is set if damage may hide that the data was forced. It is only known while no server
 	// runs on a terminating instance.
 	LogDamaged bool

@@ -65,7 +65,8 @@ func (t *turn) leave() verdict {
 	if t.Ending.Terminating == Yes {
 		why = "instance is being terminated: stopping etcd"
 	}
-	return verdict{why: why, commands: append([]Command{StopEtcd{Why: cmp.Or(t.Ending.Reason, "the daemon was asked to stop")}}, t.recordLeft()...)}
+	stop := StopEtcd{Why: cmp.Or(t.Ending.Reason, "the daemon was asked to stop"), IsFinal: t.endsWithGroup()}
+	return verdict{why: why, commands: append([]Command{stop}, t.recordLeft()...)}
 }
 
 // recordLeft records that this member has left, because the next daemon may find no member to ask.

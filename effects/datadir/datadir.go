@@ -147,7 +147,7 @@ func (d *Dir) Inspect() states.Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	rec, recErr := d.readRecord()
-	disk := states.Disk{Minor: rec.minor(), Name: rec.Name, Address: rec.Address, Joined: rec.Joined, Restored: rec.Restored, Replaced: rec.Replaced, Own: d.host.wrote(rec), Encryption: d.encryption()}
+	disk := states.Disk{Minor: rec.minor(), Name: rec.Name, Address: rec.Address, Joined: rec.Joined, Restored: rec.Restored, Replaced: rec.Replaced, Ended: rec.Ended, Own: d.host.wrote(rec), Encryption: d.encryption()}
 	disk.SeparatesPorts = rec.SeparatePorts
 	if rec.Restored {
 		disk.Token = rec.Token
@@ -214,7 +214,7 @@ func (d *Dir) RecordStart(start states.StartEtcd) error {
 		return err
 	}
 	rec := old
-	rec.Fresh, rec.Replaced = start.State != states.ClusterRestart, false
+	rec.Fresh, rec.Replaced, rec.Ended = start.State != states.ClusterRestart, false, false
 	if rec.Fresh {
 		if err := d.clearLeftover(); err != nil {
 			return err
@@ -275,15 +275,15 @@ func (d *Dir) RecordJoined(voters string) error {
 	return d.writeRecord(rec)
 }
 
-// RecordReplaced sets [states.Disk.Replaced] until the next start.
-func (d *Dir) RecordReplaced() error {
+// RecordStop sets [states.Disk.Replaced] and [states.Disk.Ended] until the next start.
+func (d *Dir) RecordStop(isReplaced, hasEnded bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	rec, err := d.readRecord()
 	if err != nil && !errors.Is(err, errDamaged) {
 		return err
 	}
-	rec.Replaced = true
+	rec.Replaced, rec.Ended = isReplaced, hasEnded
 	return d.writeRecord(rec)
 }
 

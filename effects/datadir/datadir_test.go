@@ -141,20 +141,20 @@ func TestInspect_UnreadableIsUnknown(t *testing.T) {
 	wantState(t, d, states.DiskUnknown)
 }
 
-func TestRecordReplaced_LastsUntilNextStart(t *testing.T) {
+func TestRecordStop_LastsUntilNextStart(t *testing.T) {
 	root := t.TempDir()
 	d := open(t, root)
 	must(t, d.RecordStart(joining))
 	write(t, "x", d.EtcdDir(), "member", "wal", walName)
 	must(t, d.RecordJoined("i-a i-b i-c"))
 	want := d.Inspect()
-	must(t, d.RecordReplaced())
+	must(t, d.RecordStop(true, true))
 
-	d, want.Replaced = open(t, root), true
+	d, want.Replaced, want.Ended = open(t, root), true, true
 	if got := d.Inspect(); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if must(t, d.RecordStart(restart)); d.Inspect().Replaced {
+	if must(t, d.RecordStart(restart)); d.Inspect().Replaced || d.Inspect().Ended {
 		t.Error("a start has not ended it")
 	}
 }

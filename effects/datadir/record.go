@@ -30,6 +30,8 @@ type record struct {
 	Restored bool `json:"restored,omitempty"`
 	// Replaced says that the claim named the cluster as replaced when its server was last stopped.
 	Replaced bool `json:"replaced,omitempty"`
+	// Ended says that the server was last stopped because its cluster ends with the group.
+	Ended bool `json:"ended,omitempty"`
 	// Member is the ID of the member on this disk, and Voters are the instances of its cluster's voters, once it is one.
 	Member string `json:"member,omitempty"`
 	Voters string `json:"voters,omitempty"` // with spaces between them

@@ -11,6 +11,7 @@ type record struct {
 	restored      bool   // for a new cluster, until it is a voter
 	token         string // of that cluster
 	replaced      bool   // see [states.Disk.Replaced]
+	ended         bool   // see [states.Disk.Ended]
 	recorded      uint64 // member ID; 0 until it is a voter
 	voters        string // the instances that are voters, with spaces between them
 	known         string // the same with their member IDs
