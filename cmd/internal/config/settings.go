@@ -81,7 +81,7 @@ func clusterFlags(fs *pflag.FlagSet, c *Config) {
 		"The leader copies every change there, for point-in-time recovery.")
 	define(fs, "on-total-loss ACTION", &c.OnTotalLoss, "halt", OneOf(states.HaltOnTotalLoss, states.NewOnTotalLoss, states.RestoreOnTotalLoss),
 		"halt, new or restore (default: halt; with an archive, restore)",
-		"This is what new instances do after all instances were lost: halt waits for an operator, new starts an "+
+		"It decides what new instances do after a total loss: halt waits for an operator, new starts an "+
 			"empty cluster, and restore restores the cluster from the archive.")
 }
 
@@ -176,7 +176,7 @@ func repairFlags(fs *pflag.FlagSet, c *Config) {
 		"archive from which a new cluster gets its data, or none to start empty",
 		"Without this setting, a new group halts if its archive has data from a cluster for which it finds no "+
 			"claim, for example in a new hosted zone.")
-	define(fs, "archive-interval DURATION", &c.ArchiveInterval, "5s", ParseDuration, "longest delay before a change is archived")
+	define(fs, "archive-interval DURATION", &c.ArchiveInterval, "5s", ParseDuration, "longest time that a change waits for its upload to the archive")
 	define(fs, "archive-kms-key KEY", &c.ArchiveKey, "", Optional(ParseKey),
 		"KMS key for a bucket whose policy enforces SSE-KMS")
 }

@@ -33,7 +33,8 @@ type Status struct {
 	PeerURL string `json:"peerURL,omitempty"`
 	// The availability zone of this instance.
 	Zone string `json:"zone,omitempty"`
-	// The state of the daemon. See docs/dev/states.md.
+	// The state of the daemon: `Discovering`, `Bootstrapping`, `Joining`, `Running`, `Upgrading`,
+	// `LeadingHousekeeping` (its member is the leader) or `Leaving`.
 	State states.State `json:"state"`
 	// When the daemon entered that state.
 	Since time.Time `json:"since"`

@@ -25,8 +25,8 @@ type Survey struct {
 	Verdict Verdict `json:"verdict"`
 	// Why the cluster is not healthy.
 	Problems []string `json:"problems"`
-	// Findings that do not change the exit code: rejected clients, a leftover --join, voters that
-	// share an availability zone, alarms that reach nobody, and a cluster without TLS or an archive.
+	// Findings that do not change the exit code, such as rejected clients, voters that share an
+	// availability zone, alarms that reach nobody, or a cluster without TLS, authentication or an archive.
 	Notices []string `json:"notices,omitempty"`
 	// The status of the daemon that the command queried. From CloudWatch, it is that of the
 	// best-informed daemon, usually the leader's.

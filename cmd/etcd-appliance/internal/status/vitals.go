@@ -24,12 +24,13 @@ const replaceTime = 5 * time.Minute
 type Vitals struct {
 	// 1 if clients can write through this member, otherwise 0.
 	Serving int
-	// The number of problems that `status` lists, as far as this instance knows them.
+	// The number of problems that `status` lists, as far as this instance knows them. It excludes
+	// certificates that are due, and what is normal while an instance is replaced.
 	Problems int
 	// 1 for five minutes after this instance has restored the cluster, otherwise 0.
 	Restored int
-	// The number of applications whose certificate is due for renewal. It is sent only if there are
-	// any, and otherwise costs nothing.
+	// The number of applications' certificates that are due for renewal, at most 10. It is sent only
+	// if there are any.
 	Expiring int `json:",omitempty"`
 	// 1 if the database is nearly full, or can be full within minutes. It is sent only then.
 	Filling int `json:",omitempty"`

@@ -79,7 +79,7 @@ type Rate struct {
 type Grant struct {
 	// The prefix. Omitted if the range is not a prefix, or has all keys.
 	Prefix string `json:"prefix,omitempty"`
-	// The range in words, such as "/app/", "all keys" or "the key /lock".
+	// The range in words, such as `/app/`, `all keys` or `the key /lock`.
 	Range string `json:"range"`
 	// True if it may read the keys.
 	Read bool `json:"read"`

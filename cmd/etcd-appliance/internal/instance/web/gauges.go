@@ -25,7 +25,7 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 
 var (
 	buildInfo = gauge("build_info", "The version of the daemon, and the Go version that built it. Always 1.", "version", "goversion")
-	inState   = gauge("state", "1 for the daemon's current state, 0 for the others. The states are explained in "+docs.Pages+"dev/states.md", "state")
+	inState   = gauge("state", "1 for the daemon's current state, 0 for the others. The state is Discovering, Bootstrapping, Joining, Running, Upgrading, LeadingHousekeeping (its member is the leader) or Leaving.", "state")
 	entered   = gauge("state_entered_timestamp_seconds", "When the daemon entered its current state.")
 	lastTurn  = gauge("last_turn_timestamp_seconds", "When the last iteration of the daemon's control loop ended.")
 	reports   = gauge("reports", "Number of active reports. Every code has a series, and is explained in "+docs.Reports, "code")
@@ -71,8 +71,8 @@ var (
 
 	expiration = gauge("certificate_expiration_timestamp_seconds", "When the certificate in a file expires. For a file with several, the earliest expiry.", "setting", "file")
 
-	clientExpiration = gauge("client_certificate_expiration_timestamp_seconds", "When the newest certificate of an etcd user expires.", "user")
-	clientDue        = gauge("client_certificate_due_timestamp_seconds", "When the newest certificate of an etcd user is due for renewal: 30 days before it expires or, if it is renewed regularly, at half of its life if that is later. It is in the past if the cluster does not trust its CA key.", "user")
+	clientExpiration = gauge("client_certificate_expiration_timestamp_seconds", "Expiry of the application's certificate that is due for renewal first.", "user")
+	clientDue        = gauge("client_certificate_due_timestamp_seconds", "When the first of an application's certificates is due for renewal: 30 days before it expires, or at half of its life if that is later and it is renewed regularly. For an IAM role, that is after 15 days by default. The time is in the past if the cluster does not trust the certificate's CA key.", "user")
 )
 
 // Describe implements [prometheus.Collector]. It may name nothing, and then the registry checks what Collect returns.

@@ -43,8 +43,8 @@ type Change struct {
 	// `add`, `modify`, `replace` or `remove`.
 	Action Action `json:"action"`
 	// What it is: `stack`, `parameter`, `tag`, `resource`, `instance`, `version`, `encryption`, `ca_key`, `user`, `grant`,
-	// `iam_role`, `password`, `certificate`, `max_size`, `valid_for`, `authentication`, `key`, `lock` or `kept_data`, or the
-	// kind of a drift. A revert lists its first 1,000 keys.
+	// `iam_role`, `password`, `certificate`, `max_size`, `valid_for`, `authentication`, `key`, `lock`, `kept_data`,
+	// `volume` or `report`, or the kind of a drift. A revert lists its first 1,000 keys.
 	Kind string `json:"kind"`
 	// Its name, such as that of the parameter, or the prefix of a grant.
 	Name string `json:"name"`

@@ -42,6 +42,7 @@ Parameters:
     Default: "3"
     AllowedValues: ["1", "3", "5"]
     Description: Number of instances. Each runs one etcd member
+    # `update` refuses to shrink a cluster to one instance.
   EtcdVersion:
     Type: String
     Default: "3.7"
@@ -66,8 +67,9 @@ Parameters:
 <% end %>
     AllowedPattern: "[A-Za-z0-9][A-Za-z0-9._:/@%+~=-]+"
     Description: URL of the release to install (https:// or s3://), or a container image from a registry that needs no login
-    # ECR needs a login, so it does not work. `make image` builds an image. A release's own template
-    # can have that release as the default.
+    # `create` uploads a release, and sets this parameter and `SourceSha256`. ECR needs a login, so
+    # it does not work. `make image` builds an image. A release's own template can have that release
+    # as the default.
   SourceSha256:
     Type: String
 <% if ReleaseSHA256 %>
@@ -85,7 +87,8 @@ Parameters:
     Type: AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>
     Default: /aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-<% Architecture %>
     Description: SSM parameter that names an AMI with cloud-init, systemd and python3. Each update reads it again, and a new AMI replaces the instances
-    # The default is the latest Amazon Linux 2023. Another image may need `RootDevice`.
+    # The default is the latest Amazon Linux 2023. Another image may need `RootDevice`. The command
+    # `update` keeps the current AMI: see `Ami`.
   Ami:
     Type: String
     Default: ""
@@ -193,7 +196,8 @@ Parameters:
     Default: ""
     AllowedPattern: "(arn:[a-z-]+:iam::[0-9]{12}:role/[A-Za-z0-9+=,.@_/-]+)?"
     Description: ARN of an IAM role that may create certificates for any etcd user, including root
-    # It can then run `cert` and `roll` from its own machine.
+    # `create` sets it to your own IAM role, if you use one. The role needs this for `cert`, and for
+    # commands that connect to the members directly.
   RoleCertificates:
     Type: String
     Default: "on"
@@ -229,8 +233,8 @@ Parameters:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
-    Description: Let the instances read RestoreFrom until the cluster runs. If the stack does not wait for the cluster, turn it off then
-    # It replaces no instance.
+    Description: Let the instances read RestoreFrom until the cluster runs. If the stack does not wait for the cluster, turn this off yourself once the cluster runs
+    # Changing it replaces no instance.
   Join:
     Type: String
     Default: ""

@@ -229,7 +229,7 @@ variable "operator_role" {
   type        = string
   default     = ""
   nullable    = false
-  description = "ARN of an IAM role that may create certificates for any etcd user, including root. Operators need it to run etcd-appliance cert and roll on their own machines. If empty, only the instances may"
+  description = "ARN of an IAM role that may create certificates for any etcd user, including root. Operators need this for etcd-appliance cert, and for commands that connect to the members directly. If empty, only the instances may create certificates"
 }
 
 variable "create_archive_bucket" {
