@@ -52,17 +52,18 @@ Without --role, a new application gets a certificate, its private key and the CA
 certificate in --dir. You must copy them to the application, and renew the
 certificate with the cert command.
 
-Repeating the command changes only what it names. The prefixes are the whole
-grant, and the roles are all roles: if you name any, those that you leave out
-are taken away. The command prompts before it takes access away, and before it
+To change an application, run the command again with the flags to change. If you
+name any prefix, the application loses the prefixes that you leave out. The same
+holds for roles. The command prompts before it takes access away, and before it
 grants keys of another application. To remove an application, use dismiss.
 
-With --max-size, the application cannot write, delete or renew its leases while
-its keys and values are larger. The other applications keep writing.
+While its keys and values exceed --max-size, the application cannot write,
+delete or renew its leases. The other applications keep writing.
 
-A new cluster enforces the prefixes. In one without authentication, any
-certificate grants access to all keys. --enforce enables authentication for the
-whole cluster, after it has shown which clients would be locked out.`,
+Prefixes and --max-size need authentication, which a new cluster has by default.
+Without authentication, any certificate grants access to all keys. --enforce
+shows which clients would be locked out, and then enables authentication for the
+whole cluster.`,
 		Example: `  etcd-appliance admit prod app --prefix /app/ --role arn:aws:iam::123456789012:role/app
   etcd-appliance admit prod app --prefix /app/ --read-prefix /shared/ --dir app-certs
   etcd-appliance admit prod app --max-size 500MiB
@@ -90,12 +91,12 @@ whole cluster, after it has shown which clients would be locked out.`,
 	flags.BoolVar(&f.Enforce, "enforce", false, "enable etcd's authentication, so that prefixes are enforced")
 	flags.BoolVar(&f.ReadOnly, "read-only", false, "let the application read its keys, but not write them")
 	flags.StringArrayVar(&f.roles, "role", nil, "`ARN` of an IAM role of the application, which then requests its own certificates; repeatable")
-	flags.StringVar(&f.maxSize, "max-size", "", "`size` of its keys and values, such as 500MiB, above which its writes are stopped; 0 removes the limit")
+	flags.StringVar(&f.maxSize, "max-size", "", "stop the application's writes above this `size` of its keys and values, such as 500MiB; 0 removes the limit")
 	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
-	flags.IntVar(&f.days, "days", 90, "`number` of days for which a certificate is valid (default: 90; with --role, as last time or 30)")
-	config.DurationVar(flags, &f.Life, "valid-for", 0, "how long a certificate is valid, such as 10m to test the renewal; with --role it lasts until you change it (default: --days)")
-	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate, for clients of etcd's JSON gateway such as Patroni")
-	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also give the user a random password unless it has one; it is printed once")
+	flags.IntVar(&f.days, "days", 90, "`number` of days for which a certificate is valid (default: 90; with --role, the current setting or 30)")
+	config.DurationVar(flags, &f.Life, "valid-for", 0, "how long a certificate is valid, such as 10m to test the renewal; with --role, also for all later certificates (default: --days)")
+	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate; with authentication, use --password instead")
+	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also create and print a password unless the user has one; for clients of etcd's JSON gateway, such as Patroni")
 	flags.BoolVar(&f.ReplacesPassword, "new-password", false, "like --password, and replace the password that the user has")
 	flags.BoolVar(&f.IsExact, "exact", false, "also take away the IAM roles, the password and the limit that you do not name, as apply does")
 	flags.BytesBase64Var(&f.PublicKey, "public-key", nil, "print a certificate for this key, and write no files")

@@ -31,9 +31,12 @@ allow or remove one. admit --role allows a role too, so you need this command
 only to change that later.
 
 Each role gets certificates for one application, which cannot be root. They are
-valid for 24 hours, or for the period that admit has set. If you remove a role,
-its certificates never work again, and all clients are disconnected once. The
-application's other roles keep their access.
+valid for the period that admit --role has set, or else for 24 hours.
+
+If you remove a role, the application's other roles keep their access. With
+authentication, the removed role's certificates never work again, and all
+clients are disconnected once. Without authentication, the certificates work
+until they expire.
 
 The command is safe to repeat. It prompts before it moves a role to another
 application, and before it locks out anything but that role.`,

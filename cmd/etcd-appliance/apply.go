@@ -30,10 +30,13 @@ The command shows one plan, and prompts once. It creates or updates the stack,
 repairs what was changed by hand, upgrades etcd in place, and admits the
 applications. If you interrupt it, run it again.
 
-A setting that leaves the file returns to its default, and a prefix, role or
-password is taken away. An application that leaves the file is only named,
-unless you add --prune. The command never deletes a cluster or a key. It writes
-new passwords and private keys to --dir, and prints none.
+If you remove a setting from the file, the setting returns to its default. If
+you remove a prefix, role or password, the application loses it. If you remove
+an application, the command reports that, and dismisses the application only
+with --prune.
+
+The command never deletes a cluster or a key. It writes new passwords and
+private keys to --dir, and prints none.
 
 To get the file of a running cluster, run settings with --export. See also
 ` + docs.Pages + `file.md`,

@@ -17,15 +17,14 @@ func newAppsCommand() *cobra.Command {
 	cmd := builder.New(&cobra.Command{
 		Use:   "apps",
 		Short: "show each application's access, certificate and keys",
-		Long: `Show each application: the keys that it may read or write, its IAM roles, when
-its first certificate expires and which CA key signed it, the number and size of
-its keys, its rate of writes, and whether etcd denies its requests. Keys outside
-all prefixes get their own row, and so does the last certificate for root.
+		Long: `Show each application's access and usage: its prefixes and IAM roles, the expiry
+and CA key of its most urgent certificate, the number and size of its keys, its
+write rate, and whether etcd denies its requests. Keys outside all prefixes have
+their own row, as does the last certificate for root.
 
-The size counts the current keys and values, without their history. To add it
-up, the command reads all keys once, in pages, from a follower if it reaches
-one. It watches the writes for two seconds, prints no value, and changes
-nothing.`,
+The size counts the current keys and values, without their history. To measure
+it, the command reads all keys once, preferably from a follower. It watches the
+writes for two seconds, prints no value, and changes nothing.`,
 		Example: `  etcd-appliance apps prod
   etcd-appliance apps prod --json`,
 	}, command.Spec{Needs: command.Members, Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {

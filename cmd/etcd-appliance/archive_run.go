@@ -22,10 +22,10 @@ func newArchiveRunCommand() *cobra.Command {
 	cmd := builder.New(&cobra.Command{
 		Use:   "run [CLUSTER] s3://BUCKET/PREFIX",
 		Short: "continuously back up any etcd cluster to S3",
-		Long: `Back up any etcd cluster to S3 until you stop the command. It uploads a full
-snapshot every hour, and the changes every 5 seconds. You can then use
-restore --out, revert and history with the same URL. A cluster made with create
-already does this itself.
+		Long: `Back up any etcd cluster to S3 until you stop the command. It uploads the
+changes every 5 seconds, and an hourly full snapshot while the data changes. You
+can then use restore --out, revert and history with the same URL. A cluster made
+with create already has such a backup.
 
 The command connects as an etcd client, so the etcd hosts need no changes. If
 authentication is enabled, connect as root. It needs s3:PutObject, s3:GetObject

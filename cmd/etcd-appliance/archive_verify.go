@@ -32,17 +32,17 @@ func newArchiveVerifyCommand() *cobra.Command {
 		Short: "check that the archive can be restored",
 		Long: `Check that the archive can be restored. The command rebuilds the latest revision
 from S3, verifies the checksums, and checks that no revision is missing. It
-exits with 1 if anything is wrong, and with 69 if it cannot run the check, such
-as without access to S3 or without disk space. A gap counts until you accept it
-with archive accept.
+needs disk space for a copy of the database.
 
 If you name a cluster, the command also compares the result with the running
-cluster. With only a URL, it checks the archive alone, such as a replica in
-another region.
+cluster. status shows a successful check within ten minutes. With only a URL,
+the command checks the archive alone, such as a replica in another region.
 
-It needs disk space for a copy of the database. If the running cluster passes,
-the command stores that result, which status shows within ten minutes. A cluster
-made with create runs this check itself every six hours, with --repair.`,
+The exit code is 1 if the archive is damaged, or has a gap that you have not
+accepted with archive accept. It is 69 if the check cannot run, for example
+without access to S3.
+
+A cluster made with create runs this check every six hours, with --repair.`,
 		Example: `  etcd-appliance archive verify prod
   etcd-appliance archive verify s3://my-backups/prod`,
 		Args: cluster.CheckURL,

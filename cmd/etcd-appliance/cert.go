@@ -40,9 +40,9 @@ func newCertCommand() *cobra.Command {
 		Use:   "cert {--user NAME | --no-user}",
 		Short: "issue or renew a client certificate",
 		Long: `Get a client certificate, and print the settings with which to connect. The
-command writes ca.pem, NAME.pem and NAME.key to --dir. Run it again to renew the
-certificate. The private key stays the same, so clients can reload the files at
-any time.
+command writes ca.pem, NAME.pem and NAME.key to --dir. With --no-user, NAME is
+client. Run the command again to renew the certificate. The private key stays
+the same, so clients can reload the files at any time.
 
 On an application's machine, use --from. The cluster then issues the certificate
 to the machine's IAM role, which admit --role must have allowed. Add --install
@@ -69,10 +69,10 @@ a password.`,
 	flags.StringVar(&f.installed.Timer.Restart, "restart", "", "with --install: systemd `unit` to restart after each renewal")
 	flags.StringVar(&f.installed.UnitDir, "unit-dir", "/etc/systemd/system", "with --install: directory of the units")
 	_ = flags.MarkHidden("unit-dir") // the flag exists
-	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate at this interval, such as 8h (default: run once)")
+	config.DurationVar(flags, &f.every, "every", 0, "with --from: keep running, and renew the certificate at this interval of at most 12h (default: run once)")
 	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user, for password authentication or when authentication is disabled")
 	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
-	flags.IntVar(&f.days, "days", 90, "`number` of days for which the certificate is valid (default: 90; for root, 1)")
+	flags.IntVar(&f.days, "days", 90, "without --from: `number` of days for which the certificate is valid (default: 90; for root, 1)")
 	cli.NamesCluster.Set(flags, "from")
 	cli.Selects.Set(flags, "owner", "restart", "unit-dir")
 	cluster.AddMembers(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})

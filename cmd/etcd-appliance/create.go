@@ -19,18 +19,18 @@ func newCreateCommand() *cobra.Command {
 		Short: "create a cluster, or bring a deleted one back",
 		Long: `Create a cluster as a CloudFormation stack, in the account and region of your
 AWS credentials. By default it has three instances, TLS, authentication,
-continuous backup to S3, and alarms. It needs subnets in three availability
-zones. The default VPC works.
+continuous backup to S3, and alarms. The default VPC works. To survive the loss
+of an availability zone, the cluster needs subnets in three zones.
 
-The command checks the account, its quota and the network, shows the resources
-and their monthly cost, and prompts for confirmation. It returns when the cluster
-is healthy, after about ten minutes.
+The command checks the account and the network, shows the resources and their
+monthly cost, and prompts for confirmation. It returns when the cluster is
+healthy, after about ten minutes.
 
 The instances install a release: a package of the daemon and etcd. The command
 builds it from source, which needs Go. To use a finished package, add --release.
 
-If you use the name of a deleted cluster, the new cluster gets its data, CA key
-and settings, so clients keep their certificates.
+If you use the name of a cluster that was deleted in the last 90 days, the new
+cluster gets its data, CA key and settings. Clients keep their certificates.
 
 With --from, the new cluster is a copy of another one. It gets the keys and the
 settings, but has its own CA key and archive, and none of the original's users.

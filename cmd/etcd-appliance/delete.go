@@ -17,14 +17,16 @@ func newDeleteCommand() *cobra.Command {
 		Use:   "delete",
 		Short: "delete a cluster, but keep its backups",
 		Long: `Delete a cluster's instances and its stack. The command prompts you to type the
-cluster's name, and makes sure that the last writes are archived.
+cluster's name. Without --force or --purge, it first makes sure that the last
+writes are archived.
 
-The archive, the CA key, the hosted zone and the logs remain, so create with the
-same name brings the cluster back with its data. The key and the hosted zone
-cost about 1.50 USD a month, plus the storage.
+The archive, the CA key, the hosted zone and the logs remain. For 90 days,
+create with the same name brings the cluster back with its data. The command
+also prints how to do that later. The key and the hosted zone cost about 1.50
+USD a month, and the storage is extra.
 
---purge deletes those too, except any that you supplied yourself. This cannot be
-undone. It also works for 90 days after a plain delete.
+--purge also deletes those resources, except any that you supplied yourself.
+This cannot be undone. It also works for 90 days after a plain delete.
 
 With or without --purge, the volumes stay in the Recycle Bin of EBS for the
 stack's KeepVolumesDays, which is 7 by default.

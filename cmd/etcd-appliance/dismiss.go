@@ -22,10 +22,12 @@ to its IAM roles, and ends the warning that its certificate expires. The
 application's keys stay. The command shows its plan and prompts for
 confirmation.
 
-With authentication, the application is locked out within 10 seconds, and for
-good: its open watches end, and its certificates do not work after any restore
-or a new admit of its name. For that, all clients are disconnected once. Without
-authentication, its last certificate works until it expires.`,
+With authentication, the application is permanently locked out. Its certificates
+do not work again, even after a restore or a new admit of its name. To end its
+open watches, the members disconnect all clients once. That needs etcd 3.5 or
+later. The command waits up to 30 seconds for the members to confirm it.
+
+Without authentication, the application's certificates work until they expire.`,
 		Example: "  etcd-appliance dismiss prod app",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.ExactArgs(1)(cmd, args); err != nil {

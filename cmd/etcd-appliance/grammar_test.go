@@ -64,7 +64,7 @@ func TestGrammar_AllCommands(t *testing.T) {
 				t.Error("a listing needs --json")
 			}
 			_, help := output(t, path+" --help")
-			if own, manual, _ := strings.Cut(help, "Flags for use without --stack"); strings.Contains(own, "\n  --endpoints") || strings.Contains(manual, "\n  --stack") {
+			if own, manual, _ := strings.Cut(help, "Advanced flags, rarely needed if you name the cluster"); strings.Contains(own, "\n  --endpoints") || strings.Contains(manual, "\n  --stack") {
 				t.Errorf("the help must list everyday flags first:\n%s", help)
 			}
 			if path == "list" || path == "create" || path == "apply" { // they need no existing cluster

@@ -36,13 +36,13 @@ func newHistoryCommand() *cobra.Command {
 		Short: "show the archived changes to a key or prefix",
 		Long: `Show the time, revision and new value of each change to a key, or to all keys
 with a prefix. The last line is a revert command that undoes exactly the changes
-shown, so narrow them with --since and --until first. Both include their second.
-With only --until, the changes of the 24 hours before it are shown. restore
---at goes back to just before a time that is shown.
+shown, so first narrow them with --since and --until. Both times are inclusive.
+With only --until, the command shows the 24 hours up to that time.
 
-The changes come from the archive, so they reach back beyond a restore, and
-outlast a deleted cluster. Times are in UTC. A change that was archived late, as
-after an outage, has two times: it was written between them.`,
+The changes come from the archive, so you can also read those from before a
+restore, and those of a deleted cluster. Times are in UTC. A change that was
+archived late, as after an outage, was written between the two times that it
+shows. restore --at goes back to just before a time that is shown.`,
 		Example: "  etcd-appliance history prod /app/database\n  etcd-appliance history prod --prefix /app/ --since 90m\n" +
 			"  etcd-appliance history prod --prefix /app/ --since '2026-12-17 10:32:05' --until '2026-12-17 10:32:05'",
 		Args: func(cmd *cobra.Command, args []string) error {

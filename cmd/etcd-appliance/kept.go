@@ -34,11 +34,12 @@ func newKeptCommand() *cobra.Command {
 		Short: "list, compare, restore or delete the old data of former members",
 		Long: `Kept data is the old data of a member that has left its cluster, for example in
 a restore or a recovery. It stays on the instance, or in the archive, until you
-delete it.
+delete it. The volumes of terminated members count too, for as long as the
+Recycle Bin of EBS keeps them.
 
-If it may have writes that the cluster lacks, status reports data_kept. Look at
-those writes with kept diff, bring them back with kept restore, and then run
-kept delete.`,
+If such data may have writes that the cluster lacks, status reports data_kept or
+writes_missing. Show those writes with kept diff, and bring them back with kept
+restore. If the report remains, and you need nothing more, run kept delete.`,
 		Example: `  etcd-appliance kept list prod`,
 	}
 	cmd.PersistentFlags().StringVar(&k.dataDir, "data-dir", "", "data `directory` (default: the daemon's)")
@@ -180,9 +181,9 @@ shows the names. The command prompts for confirmation.
 This cannot be undone, so first check with kept diff that you need none of its
 writes. A copy in the archive remains until you delete it from S3.
 
-With a volume's ID, the command deletes that volume without the wait of the
-Recycle Bin. With lost-CLUSTERID, it only clears the report writes_missing: the
-volumes stay until they expire.`,
+With a volume's ID, the command deletes that volume immediately. With
+lost-CLUSTERID, it only clears the report writes_missing: the volumes stay in
+the Recycle Bin until they expire.`,
 		Example: "  etcd-appliance kept delete prod 20261217T103200Z-member-was-removed",
 		Args:    cobra.ExactArgs(1),
 	}

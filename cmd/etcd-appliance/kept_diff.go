@@ -42,10 +42,12 @@ the cluster lacks. kept list shows the names. kept restore writes those keys
 back, except for the ones that are marked as skipped.
 
 Keys that differ for another reason, such as damage, are listed separately. Do
-not copy those.
+not write those back.
 
-The command changes no key. If nothing is left to write back, it clears the
-report writes_missing of a name that starts with lost-.
+The command changes no key. For a volume's ID, or a name such as lost-CLUSTERID,
+it briefly attaches the volumes to an instance, and copies their data to the
+archive. If the cluster lacks nothing of lost-CLUSTERID, the command clears the
+report writes_missing.
 
 With --json, each write is one line with the fields "key" and "value" in base64.
 Each other difference is a line with the field "differs", and the last line is a

@@ -40,8 +40,9 @@ func newKeptListCommand(k *keptData) *cobra.Command {
 writes that the cluster lacks. The command reads the archive, and queries each
 instance through Systems Manager.
 
-It also lists the volumes of terminated members, and until when the Recycle Bin
-keeps each. An instance has no permission for that, so run it on a laptop.`,
+On your own machine, the command also lists the volumes of terminated members,
+and until when the Recycle Bin keeps each. An instance has no permission for
+that.`,
 		Example: "  etcd-appliance kept list prod",
 	}, command.Spec{Credentials: command.Instance, Lists: true}, func(ctx context.Context, c *command.Call) error {
 		k.target = c.Cluster

@@ -17,20 +17,21 @@ func newKeptRestoreCommand(k *keptData, inherited *pflag.FlagSet) *cobra.Command
 	var w revert.WriteBack
 	cmd := &cobra.Command{
 		Use:   "restore [CLUSTER] NAME|DIRECTORY",
-		Short: "write kept writes that are missing back to the cluster",
-		Long: `Write back what kept diff shows the cluster to lack. kept list shows the names.
+		Short: "write the missing keys of kept data back to the cluster",
+		Long: `Bring back the missing writes that kept diff shows. kept list shows the names.
 The command shows a plan and prompts for confirmation: + for a key that is
-created, ~ for one that gets its lost value, and - for one that is deleted.
+created, ~ for a key that gets its lost value, and - for a key that is deleted.
 
-It never overwrites a later change. A key that the cluster has written or deleted
-since stays as it is, and is named. So does a damaged key, a key whose lease has
-ended, and a key to delete that has a lease. Users and roles are not written.
+The command never overwrites a later change. It skips and names each key that
+the cluster has written or deleted since. It also skips a damaged key, a key
+whose lease has ended, and the deletion of a key with a lease. It restores no
+users or roles.
 
-Each key gets its last lost value, with a new revision. If the command is
-interrupted, run it again: it writes only what is still missing.
+Each key gets its last lost value, with a new revision. If you interrupt the
+command, run it again: it writes only what is still missing.
 
-Afterwards it compares again. If nothing is left to write, it clears the report
-writes_missing of a name that starts with lost-. The kept data itself stays.`,
+If the cluster then lacks nothing of lost-CLUSTERID, the command clears the
+report writes_missing. The kept data itself stays.`,
 		Example: `  etcd-appliance kept restore prod lost-a7ef944b95711739
   etcd-appliance kept restore prod 20261217T103200Z-member-was-removed --prefix /app/ --dry-run`,
 		Args: cobra.ExactArgs(1),
@@ -61,6 +62,6 @@ writes_missing of a name that starts with lost-. The kept data itself stays.`,
 	flags.Var((*ui.Repeated)(&w.Prefixes), "prefix", "write only the keys with this `prefix`; repeatable")
 	flags.Var((*ui.Repeated)(&w.Patterns), "match", "write only the keys that match this `pattern`, in which * is any text and \\* an asterisk; repeatable")
 	flags.BoolVar(&w.Unsure, "unsure", false, "also create the keys that the cluster may have deleted in revisions that are compacted and not archived")
-	flags.IntVar(&w.Limit, "limit", 100, "maximum `number` of keys to show of those that are written, and of those that are skipped; -1 for all")
+	flags.IntVar(&w.Limit, "limit", 100, "maximum `number` of written keys, and of skipped keys, to show; -1 for all")
 	return cmd
 }

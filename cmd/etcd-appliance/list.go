@@ -22,8 +22,8 @@ func newListCommand() *cobra.Command {
 		Long: `List the clusters in an AWS region, with their health, etcd version and size.
 The health is what each cluster last sent to CloudWatch.
 
-A deleted cluster is listed for 90 days, because create can bring it back. One
-that was deleted with --purge is not listed.`,
+A deleted cluster is listed for 90 days if its archive still exists, because
+create can bring the cluster back.`,
 		Example: `  etcd-appliance list
   etcd-appliance list --region eu-central-1`,
 	}, command.Spec{Needs: command.Account, Lists: true}, func(ctx context.Context, c *command.Call) error {

@@ -33,12 +33,12 @@ func newLogsCommand() *cobra.Command {
 		Use:   "logs [CLUSTER] [INSTANCE]",
 		Short: "show the log of one instance or all",
 		Long: `Show the log of the daemon and etcd, for one instance or for all. The log comes
-from CloudWatch, so you can also read that of a terminated instance. It contains
-no keys or values.
+from CloudWatch, so you can also read the log of a terminated instance. The
+daemon removes keys and values before it sends a line there.
 
 If an instance has sent no log, as after a failed boot, the command shows its
 installation output and systemd journal through Systems Manager. If that fails
-too, it shows the serial console.`,
+too, it shows the serial console. The journal can contain keys.`,
 		Example: "  etcd-appliance logs prod --level warn\n  etcd-appliance logs prod i-0123456789abcdef0 --follow",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && !states.IsInstanceID(args[0]) {

@@ -46,10 +46,10 @@ Success. For the daemon: it was asked to stop, and etcd has stopped.
 The command failed, or a check has found a problem.
 .TP
 .B 69
-A check could not look, as without credentials.
+A check could not run, for example without credentials.
 .TP
 .B 75
-The status shows a change that goes well, such as an update.
+The status shows a change in progress, such as an update.
 .TP
 .B 78
 The command line or the configuration is invalid. Retrying does not help.

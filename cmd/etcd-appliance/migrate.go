@@ -39,8 +39,9 @@ start:
 old members, so the old members keep a quorum without the group. Afterwards, the
 cluster depends on the group.
 
-You need this command only if the cluster has one or two old members. Run it
-before you move the clients. Otherwise migrate finish commits for you.
+If the cluster has one or two old members, run this command before you move the
+clients. With more old members you do not need it, because migrate finish
+commits too.
 
 The command prompts for confirmation, and is safe to repeat. migrate leave can
 still cancel the migration afterwards.`,

@@ -23,8 +23,8 @@ func newPreflightCommand() *cobra.Command {
 		Use:   "preflight {--to X.Y | --join HOSTS}",
 		Short: "check a running cluster before an upgrade or a migration",
 		Long: `Check that a cluster is ready for an upgrade or a migration. Each check prints
-pass, warn or FAIL, with how to fix a problem. The exit code is 1 if a check
-fails.
+pass, warn or FAIL, and how to fix a problem. The exit code is 1 if a check
+fails, and 69 if the checks cannot run.
 
 Before an upgrade, use --to. The command checks the members, the Auto Scaling
 group, the installed etcd versions and the daemon's settings.

@@ -46,7 +46,8 @@ func TestGoldenCommandReference(t *testing.T) {
 
 	shared := sharedFlags(visibleCommands(root))
 	p.Heading(2, "Shared flags")
-	p.Add("Many commands have these flags. The section of each command says which of them it takes.")
+	p.Add("Many commands have these flags. The section of each command lists the ones that it takes. You rarely need an\n" +
+		"advanced flag if you name the cluster, because the command then reads the cluster's settings from AWS.")
 	writeFlags(p, shared)
 	for _, g := range root.Groups() {
 		p.Heading(2, reference.Text(g.Title))
@@ -172,5 +173,5 @@ func writeFlags(p *reference.Page, flags []describedFlag) {
 		rows[f.isManual] = append(rows[f.isManual], []string{reference.Code(f.synopsis), reference.Sentence(f.usage)})
 	}
 	p.Table([]string{"Flag", "Description"}, rows[false])
-	p.Table([]string{"Flag for use without `--stack`", "Description"}, rows[true])
+	p.Table([]string{"Advanced flag", "Description"}, rows[true])
 }

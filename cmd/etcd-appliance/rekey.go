@@ -25,15 +25,15 @@ invalidates all old certificates, for example after one was stolen.
 It takes two commands:
   1. Without flags, it creates the key and moves the members and the stack to
      it. Each member restarts twice, one at a time. Both old and new
-     certificates then work, and status names who has not renewed.
+     certificates then work, and status names applications with old ones.
   2. With --close-old, each member restarts once more, and then rejects the old
      certificates.
 
 The second command first names the applications that have not renewed. If there
-are any, --yes also needs --force. During an attack, run it immediately,
-although it locks out your clients until they renew.
+are any, --yes also needs --force. During an attack, run the second command
+immediately, although it locks out your clients until they renew.
 
-The new key gets the policy of the old one. To use a key of your own instead,
+The new key gets the policy of the old one. To use an existing key instead,
 add --new-key: ` + docs.Pages + `security.md#rotate-the-key
 
 If you interrupt it, run it again to resume, or with --cancel before the first

@@ -24,30 +24,30 @@ func newRevertCommand() *cobra.Command {
 		Use:   "revert [CLUSTER] {--prefix PREFIX | --match PATTERN}... --at TIME [--until TIME] [s3://BUCKET/PREFIX]",
 		Short: "revert keys in a running cluster to a point in time",
 		Long: `Undo changes to selected keys, such as an accidental deletion. The keys get the
-values that they had just before the time of --at, which the command reads from
-the archive. Other keys are not affected, and nothing restarts.
-
-To undo one change, pass the time that history shows for it to both --at and
---until. Later changes are kept. If a key was changed again later, the command
-leaves it alone, names it, and exits with 1. --until now undoes everything since
---at. Without an end, --yes refuses to overwrite or delete a value that was
-written after the second of --at.
-
-To tell apart changes within one second, use --revision and --keep-after instead
-of the times. history prints such a command for the changes that it shows.
+values that they had just before the time of --at. Other keys are not affected,
+and nothing restarts. The command needs an archive.
 
 Without --yes, the command only shows a preview: + for a key that comes back, ~
-for one that gets its old value, and - for one that is deleted.
+for a key that gets its old value, and - for a key that is deleted.
 
-Undoing the creation of a key deletes it. To keep such keys, add --no-delete.
-A deleted key comes back on its lease if that still exists, even a lock that was
-released. Other keys with a lease are skipped, because they belong to the client
-that renews the lease. Writes made after the command starts are kept.
+To undo one change, pass its time from history to both --at and --until. To
+separate changes within one second, use --revision and --keep-after instead, as
+in the command that history prints. A key that was changed again later keeps its
+value: the command names the key, and exits with 1.
+
+To undo everything since --at, add --until now. Without --until or --keep-after,
+--yes refuses to overwrite or delete a value that was written after the second
+of --at. Writes made after the command starts are kept.
+
+Undoing the creation of a key deletes the key, unless you add --no-delete. A
+deleted key comes back on its lease if the lease still exists, even a lock that
+was released. Other keys with a lease are skipped, because they belong to the
+client that renews the lease.
 
 A revert of up to 100 keys and 1 MiB is atomic, unless the cluster has lower
-request limits. A larger one is written in parts. If it is interrupted, run the
-same command again to resume. Rerunning a finished revert with a relative time,
-such as --at 10m, starts a new revert.`,
+request limits. A larger revert is written in parts. If you interrupt it, run
+the same command again to resume. After a finished revert, a relative time such
+as --at 10m starts a new revert.`,
 		Example: `  etcd-appliance revert prod --prefix /app/ --at 2026-12-17T10:32:05Z --until 2026-12-17T10:32:05Z
   etcd-appliance revert prod --prefix /app/ --revision 41 --keep-after 42 --yes
   etcd-appliance revert prod --prefix /app/ --at 10m --until now

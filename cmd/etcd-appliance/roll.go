@@ -38,25 +38,25 @@ func newRollCommand() *cobra.Command {
 		Short:      "upgrade etcd to another minor version, one member at a time",
 		Long: `Upgrade etcd to another minor version without downtime. The members restart one
 at a time, the leader last. The cluster needs 3 or 5 healthy members, and the
-instances must have the new version installed. Run preflight first to check
-that.
+instances must have the new version installed. Check that with preflight.
 
 The command prompts for confirmation, sets the group's etcd-version tag, and
 waits until all members are upgraded and healthy. It stops at the first problem.
 A member that fails to start rolls back and halts the upgrade: fix the cause,
 and run unlock.
 
-If you interrupt the command, the upgrade continues. Run it again to follow it.
-Until the first member is upgraded, the same command with --cancel cancels it.
+If you interrupt the command, the upgrade continues. Run it again to follow the
+upgrade. The same command with --cancel works until the first member starts to
+upgrade.
 
 --replace is for a group without a stack. It terminates the instances one at a
 time, and the launch template must already have the new version. If you
 interrupt it, run it again to continue.
 
 The command needs permission to describe the group and its instances, to tag the
-group or terminate its instances, and to read the --bucket, if there is one.
-Without --stack, this machine must resolve the hosted zone and reach the
-members.`,
+group or terminate its instances, and to read the --bucket, if there is one. If
+you do not name the cluster, this machine must resolve the hosted zone and reach
+the members.`,
 		Example: `  etcd-appliance roll prod --to 3.7
   etcd-appliance roll prod --to 3.7 --cancel`,
 	}, command.Spec{

@@ -35,9 +35,9 @@ network, large requests, defragmentation and, on an instance, CPU and memory.
 On an instance, it also names the busiest clients of that member. To choose the
 instance, use --instance.
 
-Run it while the cluster is slow. To see since when that is so, add --since. The
-command then measures nothing, and plots the database's size, the requests, the
-disks' latency, the memory and the changes of the leader, from CloudWatch.`,
+Run the command while the cluster is slow. To see when the slowdown began, use
+--since. The command then measures nothing, and plots data from CloudWatch:
+database size, request rate, disk latency, memory use and leader changes.`,
 		Example: `  etcd-appliance slow prod
   etcd-appliance slow prod --for 1m
   etcd-appliance slow prod --since 24h`,
@@ -98,7 +98,7 @@ disks' latency, the memory and the changes of the leader, from CloudWatch.`,
 	cluster.AddMembers(cmd.Flags(), config.Usage{"log-group", "with --since: the cluster's log group"})
 	config.DurationVar(cmd.Flags(), &measure, "for", measure, "how long to measure")
 	since.Add(cmd.Flags(), "since", "")
-	cmd.Flags().Lookup("since").Usage = "plot the cluster from this time in UTC on, or for the last 24h or so; at most 14 days"
+	cmd.Flags().Lookup("since").Usage = "plot the metrics since this time in UTC, or since this long ago, such as 24h; at most 14 days"
 	cmd.MarkFlagsMutuallyExclusive("for", "since")
 	return cmd
 }

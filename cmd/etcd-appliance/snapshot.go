@@ -40,11 +40,12 @@ func newSnapshotSaveCommand() *cobra.Command {
 		Short: "write the cluster's data to a file",
 		Long: `Write the cluster's data to a snapshot file on this machine. The command builds
 the file from the archive, so it also works for a deleted cluster. The file has
-all writes up to now, or up to --at or --revision.
+all writes up to now, or up to --at or --revision. The command warns if it
+cannot confirm that the archive has the last writes.
 
-The file appears only when it is complete, and never replaces an existing one.
-Use - for standard output. You can restore it with snapshot restore, or with
-etcdutl of the cluster's version or later.
+The file appears only when it is complete, and never replaces an existing file.
+Use - for standard output. You can restore the file with snapshot restore, or
+with etcdutl of the cluster's version or later.
 
 If the cluster has lost its quorum, a surviving member can have writes that the
 archive lacks. --from-disk saves that member's data instead. It uses the
@@ -116,18 +117,20 @@ func newSnapshotRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore [CLUSTER] FILE",
 		Short: "replace the cluster's data with a snapshot file",
-		Long: `Replace all keys of the cluster with those of a snapshot file. Access stays as
-it is now. The file can come from snapshot save, etcdctl or a Kubernetes tool,
-and can be packed with gzip, bzip2, xz, zstd, tar or zip. Use - for standard
-input.
+		Long: `Replace all keys of the cluster with the keys of a snapshot file. The cluster
+keeps its current users, roles and state of authentication. To restore those
+from the file too, use restore --cluster --backup-users.
 
-The command first uploads the file to the archive's bucket. It then checks the
-data, shows what would be lost, and prompts for confirmation. The upload expires
-after a week, and a dry run deletes it at its end.
+The file can come from snapshot save, etcdctl or a Kubernetes tool, and can be
+packed with gzip, bzip2, xz, zstd, tar or zip. Use - for standard input. The
+command uploads the file to the archive. In the stack's own bucket, the upload
+expires after a week. A dry run deletes its upload.
 
-Once you confirm, the members stop, and one instance starts with the restored
-data. You can inspect it before you approve it and the other instances join. The
-old data stays on the instances and in the archive.
+The command checks the data, shows what would be lost, and prompts for
+confirmation. The members then stop, and one instance starts with the restored
+data. Applications can connect after you have inspected and approved the data.
+--yes skips both prompts. The old data stays on the instances and in the
+archive.
 
 If you interrupt the command, run it again to resume.`,
 		Example: "  etcd-appliance snapshot restore prod prod.db\n  gpg --decrypt prod.db.gpg | etcd-appliance snapshot restore prod -",

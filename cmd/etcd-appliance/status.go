@@ -36,12 +36,12 @@ func newStatusCommand() *cobra.Command {
 about any problem.
 
 On your own machine, the command reads the status that the daemons last sent to
-CloudWatch, so it needs no network access to the instances. With --instance, or
-on an instance, it queries the daemons directly.
+CloudWatch, so it needs no network access to the instances. It queries the
+daemons directly with --instance, on an instance, or if the cluster does not use
+CloudWatch.
 
-The exit code is 0 if the cluster is healthy, and 1 if it has a problem. It is
-75 while a change such as an update goes well, and 69 if the status cannot be
-read.`,
+The exit code is 0 if the cluster is healthy, 1 if it has a problem, 75 while a
+change such as an update is in progress, and 69 if the status cannot be read.`,
 		Example: `  etcd-appliance status prod
   etcd-appliance status prod --watch`,
 	}, command.Spec{

@@ -46,7 +46,7 @@ The manual explains each template:
 			return nil
 		},
 	}
-	cmd.PersistentFlags().StringVarP(&output, "output", "o", "", "write to this `file` instead of standard output; for terraform also a directory, such as etcd/")
+	cmd.PersistentFlags().StringVarP(&output, "output", "o", "", "write to this `file` instead of standard output")
 	var v, operator templates.Values // the flags of the second have other defaults
 	for _, c := range []struct {
 		name, short string

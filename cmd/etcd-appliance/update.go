@@ -14,8 +14,8 @@ func newUpdateCommand() *cobra.Command {
 	cmd := builder.New(&cobra.Command{
 		Use:   "update",
 		Short: "change a cluster's size, settings, etcd version, OS or release",
-		Long: `Change a cluster that create has made. Everything that you do not name stays as
-it is, including the machine image and the release.
+		Long: `Change a cluster that was made with create. Everything that you do not name
+stays as it is, including the machine image and the release.
 
 The command checks the change, shows whether it replaces the instances, and
 prompts for confirmation. It then updates the stack, and waits until the cluster
@@ -23,8 +23,8 @@ is healthy. Instances are replaced one at a time, and each new member joins
 before an old one leaves.
 
 If a new instance fails, the command rolls the update back and exits with 1. It
-refuses a change that would replace a resource on which the data depends, such
-as the bucket or the CA key.
+refuses to replace a resource on which the data depends, such as the bucket or
+the CA key, and to shrink a cluster to one instance.
 
 If you interrupt the command, AWS continues. Run it again to resume, or with
 --cancel to roll back. To upgrade etcd without replacing the instances, use

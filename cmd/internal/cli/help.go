@@ -50,7 +50,7 @@ func printHelp(w io.Writer, cmd *cobra.Command) {
 	}
 	for _, part := range [][2]string{
 		{"Examples", cmd.Example}, {"Commands", commandHelp(cmd)},
-		{"Flags", flags[""] + flags[Common]}, {"Flags for use without --stack", flags[Manual]},
+		{"Flags", flags[""] + flags[Common]}, {"Advanced flags, rarely needed if you name the cluster", flags[Manual]},
 	} {
 		if part[1] != "" {
 			fmt.Fprintf(w, "\n%s:\n%s\n", part[0], strings.TrimSuffix(part[1], "\n"))

@@ -65,7 +65,7 @@ func (spec *Spec) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	if spec.Needs != Account {
-		flags.String("stack", "", "`name` of the cluster, its stack or its group (default: "+config.StackVariable+")")
+		flags.String("stack", "", "`name` of the cluster, its stack or its group, instead of the argument (default: "+config.StackVariable+")")
 		_ = cmd.RegisterFlagCompletionFunc("stack", spec.completeClusters) // the flag exists
 		cli.Selects.Set(flags, "stack")
 	}
