@@ -1,33 +1,51 @@
 package check
 
 import (
+	"flag"
+	"fmt"
 	"os"
-	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-func TestChecks_AreDocumented(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "dev", "rules.md"))
+var rewrite = flag.Bool("rewrite", false, "rewrite the invariants and excuses in docs/dev/rules.md")
+
+// TestGolden_DocumentedChecks compares two tables of the page with the code. Each table is found by
+// its header.
+func TestGolden_DocumentedChecks(t *testing.T) {
+	const path = "../../docs/dev/rules.md"
+	var invariants, excuses strings.Builder
+	for i := range checks {
+		fmt.Fprintf(&invariants, "| %s | %s |\n", checks[i].ID, checks[i].Says)
+	}
+	for _, e := range allExcuses {
+		fmt.Fprintf(&excuses, "| %s | %s |\n", e.invariant, e.when)
+	}
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(page), "\n## Invariants\n")
-	table, excuses, _ := strings.Cut(table, "\n## Excuses\n")
-	for _, e := range allExcuses {
-		if row := "| " + e.invariant + " | " + e.when + " |\n"; !strings.Contains(excuses, row) {
-			t.Errorf("docs/dev/rules.md lacks this excuse:\n%s", row)
-		}
+	page := withRows(t, string(text), "| ID | Invariant |", invariants.String())
+	page = withRows(t, page, "| Invariants | Excused if |", excuses.String())
+	if page == string(text) {
+		return
 	}
-	if rows := strings.Count(excuses, "\n| ") - 1; rows != len(allExcuses) {
-		t.Errorf("docs/dev/rules.md has %d excuses, want %d", rows, len(allExcuses))
+	if !*rewrite {
+		t.Fatal("the invariants or excuses in docs/dev/rules.md differ from the code: run make golden")
 	}
-	for i := range checks {
-		if row := "| " + checks[i].ID + " | " + checks[i].Says + " |\n"; !strings.Contains(table, row) {
-			t.Errorf("docs/dev/rules.md lacks this row:\n%s", row)
-		}
+	if err := os.WriteFile(path, []byte(page), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	if rows := strings.Count(table, "\n| ") - 1; rows != len(checks) {
-		t.Errorf("docs/dev/rules.md has %d invariants, want %d", rows, len(checks))
+}
+
+// withRows returns the page with new rows in the table that has the given header.
+func withRows(t *testing.T, page, header, rows string) string {
+	t.Helper()
+	top := "\n" + header + "\n|---|---|\n"
+	table := regexp.MustCompile(regexp.QuoteMeta(top) + `(?:\|.*\n)*`)
+	if n := len(table.FindAllString(page, -1)); n != 1 {
+		t.Fatalf("docs/dev/rules.md has %d tables with the header %q, want 1", n, header)
 	}
+	return table.ReplaceAllLiteralString(page, top+rows)
 }
