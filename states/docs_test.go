@@ -45,3 +45,15 @@ func TestRules_AreDocumented(t *testing.T) {
 		t.Errorf("found only %d functions: the test misses some", len(called))
 	}
 }
+
+func TestStates_AreDocumented(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join("..", "docs", "dev", "states.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, state := range States() {
+		if !strings.Contains(string(page), "\n| "+string(state)+" | ") {
+			t.Errorf("the first table of docs/dev/states.md has no row for %s", state)
+		}
+	}
+}
