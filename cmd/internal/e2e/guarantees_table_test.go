@@ -39,7 +39,7 @@ var proofs = map[string]proof{
 	"A majority hangs, and fails EC2's status checks": {
 		"hung_majority hung_all", []string{"TestHungMajority_ReturnsAfterOneReboot"},
 	},
-	"A majority fails those checks, but serves behind a partition": {
+	"A majority fails EC2's status checks, but serves behind a partition": {
 		"serving_majority", []string{"TestCutOffMajority_KeepsItsInstancesAndWrites"},
 	},
 	"Most or all hosts are dead":    {"dead_majority dead_all", []string{"TestDeadMajority_IsAbandonedWithOneCommand"}},

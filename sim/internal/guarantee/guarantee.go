@@ -119,7 +119,7 @@ var rows = []Row{
 	{"A majority hangs, and fails EC2's status checks", Majority, []Fault{
 		{Kind: "majority hangs", Hits: TheOthers, Harm: Hung}, {Kind: "all hang", Hits: All, Harm: Hung},
 	}, Limits{Wait: rebootWait}},
-	{"A majority fails those checks, but serves behind a partition", Majority, []Fault{
+	{"A majority fails EC2's status checks, but serves behind a partition", Majority, []Fault{
 		{Kind: "majority isolated", Lasts: 30 * minute, Hits: TheOthers},
 	}, Limits{Wait: minute, WaitsOut: true}},
 	{"Most or all hosts are dead", Data, []Fault{
