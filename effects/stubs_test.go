@@ -155,10 +155,6 @@ type stubPeers map[string]error
 // version is the cluster version that a peer reports, by address.
 var version = map[string]states.MinorVersion{}
 
-func (s stubPeers) Catch(ctx context.Context, address string) (PeerAnswer, error) {
-	return s.Ask(ctx, address)
-}
-
 func (s stubPeers) Ask(_ context.Context, address string) (PeerAnswer, error) {
 	err, ok := s[address]
 	if !ok {
@@ -177,10 +173,6 @@ func (stubPeers) Data(context.Context, string, int64) (EtcdData, error) {
 type askedPeers struct {
 	stubPeers
 	asked []string
-}
-
-func (s *askedPeers) Catch(ctx context.Context, address string) (PeerAnswer, error) {
-	return s.Ask(ctx, address)
 }
 
 func (s *askedPeers) Ask(ctx context.Context, address string) (PeerAnswer, error) {

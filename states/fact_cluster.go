@@ -16,7 +16,6 @@ type Cluster struct {
 	ID      uint64
 	Version MinorVersion // cluster version; unknown until etcd has determined it
 	Settled uint64       // raft index that the local server had applied when it had Version: later entries are not from older servers; 0 until known
-	Leader  uint64       // member ID; 0 if there is none
 	Members []Member     // by ID
 	Upgrade Upgrade
 	History History // read together with Upgrade

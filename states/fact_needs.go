@@ -16,7 +16,6 @@ type Needs struct {
 	Sizes   time.Duration // etcd: the sizes of all applications, and not only of those with a limit
 	Writes  time.Duration // etcd: a sample of the applications' writes
 	Wide    bool          // of etcd: the health of every member, not only of the local one
-	Catch   bool          // of the peers: wait a second for a server to listen; no rule sets it
 }
 
 // Soonest returns the shortest of the needs, and at most a second. A daemon may sleep for that long

@@ -244,7 +244,7 @@ func (d *goldenCase) members(rest string) error {
 	if err != nil {
 		return err
 	}
-	c.Known, c.At, c.Asked, c.Lost, c.Members, c.Leader = Yes, d.o.Now, d.o.Now, time.Time{}, members, 0
+	c.Known, c.At, c.Asked, c.Lost, c.Members = Yes, d.o.Now, d.o.Now, time.Time{}, members
 	c.Upgrade.Known, c.Remaining, c.By = Yes, nil, 0
 	if head[0] == "claimed" {
 		c.ID = d.o.Claim.Record.clusterID(d.config.PeerTLS, d.config.PeerPort)
@@ -256,7 +256,10 @@ func (d *goldenCase) members(rest string) error {
 		case "at":
 			c.Version = minorOf(head[i+1])
 		case "leader":
-			_, _, c.Leader = parseInstance(head[i+1])
+			_, _, leader := parseInstance(head[i+1])
+			for k := range members {
+				members[k].Leads = members[k].ID == leader
+			}
 		case "by":
 			_, _, c.By = parseInstance(head[i+1])
 		case "checked": // never

@@ -666,7 +666,7 @@ func refusedReplacement(o *Observation, s State, c ReplaceInstance) string {
 	owner := o.Cluster.Upgrade.Lock.Owner
 	leads := (s == LeadingHousekeeping || s == Leaving) && o.Cluster.Local.Leader == o.Cluster.Local.MemberID
 	if s == Joining { // for the old members of a migration, which run no daemon
-		leads = slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.ID == o.Cluster.Leader && m.Name != "" && !IsInstanceID(m.Name) })
+		leads = slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Leads && m.Name != "" && !IsInstanceID(m.Name) })
 	}
 	return unless(leads && voters-leaving <= o.Group.Desired && healthy >= voters/2+1 && (owner == "" || owner == c.ID),
 		"the others are no quorum, or another member is being upgraded")

@@ -138,6 +138,5 @@ func (t *turn) standsInForLeader() bool {
 // hasExternalLeader reports whether an old member leads. A voter of the group takes the leadership,
 // so this shows that the voter is unhealthy, and not only unreachable from this instance.
 func (t *turn) hasExternalLeader() bool {
-	leader, isListed := t.Cluster.Member(t.Cluster.Leader)
-	return isListed && !leader.Ours()
+	return slices.ContainsFunc(t.Cluster.Members, func(m Member) bool { return m.Leads && isExternal(m) })
 }

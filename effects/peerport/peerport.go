@@ -71,26 +71,6 @@ func New(config Config) *Peers {
 // blocks TLS could provide the answer.
 func (p *Peers) PermitHTTP(permitted bool) { p.plain.Store(permitted) }
 
-// retry is how long a connection that was refused is not repeated, while a server is to be caught.
-const retry = 5 * time.Millisecond
-
-// Catch implements [effects.Peers].
-func (p *Peers) Catch(ctx context.Context, address string) (effects.PeerAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.timeout)
-	defer cancel()
-	for {
-		answer, err := p.Ask(ctx, address)
-		if !errors.Is(err, effects.ErrRefused) {
-			return answer, err
-		}
-		select {
-		case <-ctx.Done():
-			return answer, err
-		case <-time.After(retry):
-		}
-	}
-}
-
 // Ask asks one server.
 func (p *Peers) Ask(ctx context.Context, address string) (effects.PeerAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)

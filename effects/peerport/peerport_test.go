@@ -75,30 +75,6 @@ func TestAsk_UndecidedVersionIsUnknown(t *testing.T) {
 	}
 }
 
-func TestCatch_WaitsForAServerThatStarts(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().(*net.TCPAddr)
-	free.Close()
-	p := New(Config{Port: address.Port, Timeout: patient})
-	go func() {
-		time.Sleep(50 * time.Millisecond)
-		l, err := net.Listen("tcp", address.String())
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		s := &http.Server{Handler: etcd(`[{"id":7,"name":"i-1","peerURLs":["http://10.0.0.2:2380"]}]`, `{}`), ReadHeaderTimeout: patient}
-		t.Cleanup(func() { s.Close() })
-		_ = s.Serve(l)
-	}()
-	if got, err := p.Catch(t.Context(), address.IP.String()); err != nil || len(got.Members) != 1 {
-		t.Fatal(got, err)
-	}
-}
-
 // A member that was told that it is removed ends 40 ms after its start, also between the two requests.
 func TestAsk_KeepsTheMemberListOfAServerThatEnds(t *testing.T) {
 	p, address := serve(t, func(w http.ResponseWriter, r *http.Request) {

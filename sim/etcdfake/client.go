@@ -162,11 +162,6 @@ func (n *Node) Peers() effects.Peers { return peersView{n, n.trust} }
 // PermitHTTP implements [effects.Peers]. The fake always falls back to HTTP.
 func (peersView) PermitHTTP(bool) {}
 
-// Catch misses a server that does not answer at once.
-func (v peersView) Catch(ctx context.Context, address string) (effects.PeerAnswer, error) {
-	return v.Ask(ctx, address)
-}
-
 func (v peersView) Ask(_ context.Context, address string) (effects.PeerAnswer, error) {
 	p, answer, err := v.node.world.reach(v.node, Ask, address, PeerPort)
 	if err == nil {
