@@ -286,6 +286,11 @@ func checkPolicy(t *testing.T, policy string, v Values) {
 		denied = append(denied, put(map[string]any{"s3:ObjectCreationOperation": "true"}), request{Action: "s3:DeleteObject", Resource: events}, request{Action: "s3:DeleteObjectVersion", Resource: events},
 			request{Action: "s3:PutLifecycleConfiguration", Resource: bucket}, request{Action: "s3:PutBucketPolicy", Resource: bucket},
 			list("other/"), request{Action: "s3:GetObject", Resource: bucket + "/other/events/1"})
+		for _, name := range []string{"access/copies/1", "trust/key/1.json"} {
+			overwrite := put(map[string]any{"s3:ObjectCreationOperation": "true"})
+			overwrite.Resource = bucket + "/" + folder + "/" + name
+			denied = append(denied, overwrite)
+		}
 	}
 	onlyIf := func(wanted bool, r request) {
 		if wanted {
