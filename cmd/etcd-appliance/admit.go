@@ -106,7 +106,7 @@ whole cluster.`,
 	cli.Public.Set(flags, "role", "max-size")
 	cli.Selects.Set(flags, "role", "max-size")
 	cluster.AddMembers(flags, config.Usage{"hosted-zone", "hosted zone of the cluster, for the printed address"})
-	cmd.MarkFlagsOneRequired("prefix", "read-prefix", "role", "max-size", "password", "new-password")
+	cmd.MarkFlagsOneRequired("prefix", "read-prefix", "role", "max-size", "password", "new-password", "dir")
 	cmd.MarkFlagsMutuallyExclusive("role", "dir")
 	cmd.MarkFlagsMutuallyExclusive("days", "valid-for")
 	return cmd

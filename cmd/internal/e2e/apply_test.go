@@ -112,6 +112,9 @@ func TestApply_KeepsTheApplicationsOfAnExistingGroup(t *testing.T) {
 	if out := r.applies(first, cli.ExitOK, "Applied"); strings.Contains(out, r.logsIn("gateway")) {
 		t.Error("the output has the password")
 	}
+	renewal := r.command("admit", r.Options().Group, "gateway", "--no-user", "--dir", r.written("gateway").dir)
+	r.expectOf(renewal, cli.ExitOK, "warns before this certificate expires.*client.pem is valid")
+	r.logsIn("gateway")
 	r.written("web").wantAccess("/web/key", "write")
 	batch := &application{r.shared, "batch", "worker", t.TempDir()}
 	r.must(batch.renew())

@@ -95,6 +95,9 @@ func warningOf(c *issued.Certificate, now time.Time, cluster string, trust state
 		state, cause = "is from a CA key that the cluster does not trust", "to renew it "
 	}
 	renew := fmt.Sprintf("to renew it, run etcd-appliance cert %s %s in the directory of its files", cli.Quote(cluster), flag)
+	if c.NoUser && c.User != issued.Nameless { // cert could not record whose certificate it renews
+		renew = fmt.Sprintf("to renew it, run etcd-appliance admit %s %s --no-user --dir . in the directory of its files", cli.Quote(cluster), user)
+	}
 	end := "if it is no longer used, run etcd-appliance dismiss " + cli.Quote(cluster) + " " + user
 	if c.Client != "" {
 		renew = fmt.Sprintf("%son %s, run systemctl restart %s, or read the log of its sidecar; if that host has several, systemctl list-timers --all %s names their units",

@@ -18,6 +18,7 @@ func TestSurvey_NamesApplicationWhoseCertificateIsDue(t *testing.T) {
 	}{
 		"far":      {issued.Certificate{User: "app", NotAfter: noon.AddDate(0, 0, 31)}, ""},
 		"copied":   {issued.Certificate{User: "app", NotAfter: noon.AddDate(0, 0, 29)}, "run etcd-appliance cert releaseetcd --user app in"},
+		"password": {issued.Certificate{User: "app", NoUser: true, NotAfter: noon}, "run etcd-appliance admit releaseetcd app --no-user --dir . in"},
 		"expired":  {issued.Certificate{User: "app", NotAfter: noon}, "user app has expired"},
 		"nameless": {issued.Certificate{User: "patroni", NoUser: true, Client: "10.0.1.5", Issued: noon.AddDate(0, 0, -16), NotAfter: noon.AddDate(0, 0, 14)}, "on 10.0.1.5, run systemctl restart etcd-certificate-client, or read the log of its sidecar; if that host has several, systemctl list-timers --all 'etcd-certificate-client*'"},
 	} {
