@@ -95,7 +95,7 @@ type archivedRange struct {
 }
 
 func archivedClusterOf(h *archive.History) archivedCluster {
-	c, next := archivedCluster{Folder: h.Folder, ID: h.Selector()}, 0 // the index of the next snapshot
+	c, next := archivedCluster{Folder: h.Folder, ID: h.ID()}, 0 // the index of the next snapshot
 	addSnapshotsBefore := func(revision int64) {
 		for ; next < len(h.Snapshots) && h.Snapshots[next].Revision < revision; next++ {
 			s := h.Snapshots[next]

@@ -85,7 +85,7 @@ func (d *keptDiff) run(ctx context.Context, c *command.Call, s *keptSource) erro
 	}
 	d.printRest(d.found)
 	if d.differing > 0 {
-		fmt.Fprintf(d.out, "These differences are not known writes, so do not rewrite them:\n%s", &d.differences)
+		fmt.Fprintf(d.out, "These differences are unexplained, so do not rewrite them:\n%s", &d.differences)
 		d.printRest(d.differing)
 	}
 	fmt.Fprintf(d.out, "%s %s.\n", cli.Escaped(filepath.Base(s.name)), finding)
@@ -167,7 +167,7 @@ func (d *keptDiff) print(m archive.Missing) {
 	}
 	notes := "cluster: " + describeValue(m.Now, "absent")
 	if m.Unsure {
-		notes += ", perhaps by a later change"
+		notes += ", may have been overwritten"
 	}
 	if m.OnlyLogged {
 		notes += "; only in the log, so perhaps never acknowledged"

@@ -27,7 +27,8 @@ type Run struct {
 	From, To    time.Time // when the first and the last revision were received
 }
 
-// ID returns what selects exactly this history as [Target.Cluster].
+// ID returns the value of [Target.Cluster] that selects this history, and no later history with the
+// same cluster ID.
 func (h *History) ID() string { return fullName(h.Folder) }
 
 // Last returns the newest revision, and when the archive received it.
@@ -437,6 +438,3 @@ func (p *Plan) end(h *EventsHeader, next int64, before time.Time) {
 		}
 	}
 }
-
-// Selector returns the value of [Target.Cluster] that selects this history, and no later one with the same cluster ID.
-func (h *History) Selector() string { return fullName(h.Folder) }

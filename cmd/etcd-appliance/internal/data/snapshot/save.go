@@ -101,7 +101,7 @@ func warnOfLongerHistory(ctx context.Context, c *command.Call, store *archive.Bu
 	for _, h := range histories {
 		if revision, end := h.Last(); revision > plan.Revision && h.Folder != plan.Folder {
 			c.Note("warning: this cluster may have started empty: an earlier one had reached revision %d at %s UTC. To restore that, add --cluster-id %s --revision %[1]d",
-				revision, ui.UTC(end), h.Selector())
+				revision, ui.UTC(end), h.ID())
 		}
 	}
 }
