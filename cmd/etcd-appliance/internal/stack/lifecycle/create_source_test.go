@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -53,4 +54,17 @@ func TestCopy_RefusesMistakes(t *testing.T) {
 	d.expect(d.session.Create(t.Context(), &Request{Name: "staging", At: time.Now()}), "!--at needs a cluster to copy")
 	typo := Request{Name: "staging", Release: d.release, Set: []string{"RestoreFrom=s3://" + d.stack().retained().bucket + "/prdo"}}
 	d.expect(d.session.Create(t.Context(), &typo), "!/prdo has no backup")
+}
+
+// IAM limits the inline policies of a role to 10,240 characters together, without white space. A copy
+// has the most statements.
+func TestCopy_FitsIntoTheInlinePoliciesOfItsRole(t *testing.T) {
+	d := newDesk(t)
+	d.running()
+	d.must(d.copy(Request{}))
+	policy := regexp.MustCompile(`(prod|staging)-bucket-\w+`).ReplaceAllString(d.cloud.Stacks().PolicyOf("staging"), strings.Repeat("b", 63))
+	policy = regexp.MustCompile(`prod|staging`).ReplaceAllString(policy, strings.Repeat("n", 40))
+	if t.Logf("%d characters", len(policy)); len(policy) > 10240 || !strings.Contains(policy, "bbb/nnn") {
+		t.Errorf("with the longest names, the policies have %d characters: %s", len(policy), policy)
+	}
 }
