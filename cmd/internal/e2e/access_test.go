@@ -272,7 +272,8 @@ func TestDismiss_LocksOutForGood(t *testing.T) {
 		dash.wantAccess("/shop/key", "read")
 	}
 	s.operate(cli.ExitOK, "late is removed", "restore", "--cluster", "--at", before, "--backup-users", "--dry-run")
-	s.operate(cli.ExitOK, `Access +stays as it is now.*"changes": true`, "restore", "--cluster", "--at", before, "--yes", "--json")
+	source := fmt.Sprintf(`"source_cluster_id": "0*%x"`, s.view.InService()[0].Etcd.ClusterID)
+	s.operate(cli.ExitOK, `Access +stays as it is now.*"changes": true.*`+source, "restore", "--cluster", "--at", before, "--yes", "--json")
 	s.awaitOtherCluster()
 	eventually(s.ctx, t, func() error { // the time selects the cluster from before the restore
 		if out, err := s.on(&s.Latest().InService()[0], "revert", "--prefix=/shop/", "--at", before).CombinedOutput(); err != nil {

@@ -340,7 +340,9 @@ func TestMigrate_InFromOneMember(t *testing.T) {
 	s.awaitInService()
 	s.await(stackStatus, 0, `^Migrating\. 0 of 3 instances .*migrate commit`)
 	s.run("etcd-appliance migrate finish --stack releaseetcd", 1, "migrate commit releaseetcd before you move the clients")
-	s.run("etcd-appliance migrate commit --stack releaseetcd", 0, "(?s)The quorum is then 3 of 4.*All instances are voters")
+	const commit = "etcd-appliance migrate commit --stack releaseetcd --yes --json"
+	s.run(commit, 0, `(?s)The quorum is then 3 of 4.*All instances are voters.*"changes": true`)
+	s.run(commit, 0, `"changes": false`)
 	s.await("for key in $(seq 20); do head -c 700000 /dev/zero | etcdctl put $key; done", 1, "database space exceeded")
 	// The leader disarms the alarm after a compaction, and the next write raises it again.
 	s.await("etcdctl put more data || true; "+stackStatus, 1, "the external member old0 has reached its quota")

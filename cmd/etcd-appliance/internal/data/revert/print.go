@@ -64,6 +64,8 @@ func (p *printer) Change(d archive.Difference) {
 		p.changes = append(p.changes, plan.Change{Action: action, Kind: "key", Name: cli.Escaped(d.Key)})
 	}
 	switch key, then, now := cli.Readable([]byte(d.Key)), d.Then.GetValue(), d.Now.GetValue(); {
+	case p.hidesValues && d.Now == nil && d.Leased():
+		fmt.Fprintln(p.out, mark, key, "(with its lease)")
 	case p.hidesValues:
 		fmt.Fprintln(p.out, mark, key)
 	case d.Now == nil && d.Leased():

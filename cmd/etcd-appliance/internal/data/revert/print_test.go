@@ -70,3 +70,13 @@ func TestRevert_WarnsOnceIfKubernetesObjectsComeBack(t *testing.T) {
 		}
 	}
 }
+
+// The manual tells operators to look for these words, because the key may be a released lock.
+func TestChange_NamesALeaseAlsoWithoutValues(t *testing.T) {
+	var out strings.Builder
+	p := printer{out: &out, hidesValues: true}
+	p.Change(archive.Difference{Key: "/lock", Then: &mvccpb.KeyValue{Value: []byte("secret"), Lease: 7}})
+	if got := out.String(); got != "+ /lock (with its lease)\n" {
+		t.Errorf("got %q", got)
+	}
+}
