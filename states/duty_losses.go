@@ -16,6 +16,9 @@ func (t *turn) checkLosses(v *verdict) {
 	if (!isRestorer && !leads) || t.hasCheckedLosses() {
 		return
 	}
+	if isRestorer && t.Archive.Restoring != "" { // the proof needs the revision, which is known only at the end
+		return
+	}
 	c := CheckLosses{Cluster: r.Cluster(t.PeerTLS, t.PeerPort), Replaced: last(r.Replaced, r.continued())}
 	if a := &t.Archive; isRestorer {
 		c.Revision = a.Restored

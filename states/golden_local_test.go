@@ -25,6 +25,8 @@ func (d *goldenCase) disk(rest string) error {
 			disk.Joined = true
 		case w == "restored":
 			disk.Restored = true
+		case strings.HasPrefix(w, "token="):
+			disk.Token = strings.TrimPrefix(w, "token=")
 		case w == "ended":
 			disk.Ended = true
 		case w == "separate-ports":
