@@ -95,7 +95,7 @@ whole cluster.`,
 	flags.StringVar(&f.Dir, "dir", ".", "`directory` for the certificate files")
 	flags.IntVar(&f.days, "days", 90, "`number` of days for which a certificate is valid (default: 90; with --role, the current setting or 30)")
 	config.DurationVar(flags, &f.Life, "valid-for", 0, "how long a certificate is valid, such as 10m to test the renewal; with --role, also for all later certificates (default: --days)")
-	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate; with authentication, use --password instead")
+	flags.BoolVar(&f.NoUser, "no-user", false, "omit the user name from the certificate; with authentication, the user needs a password")
 	flags.BoolVar(&f.GetsPassword, "password", false, "like --no-user, and also create and print a password unless the user has one; for clients of etcd's JSON gateway, such as Patroni")
 	flags.BoolVar(&f.ReplacesPassword, "new-password", false, "like --password, and replace the password that the user has")
 	flags.BoolVar(&f.IsExact, "exact", false, "also take away the IAM roles, the password and the limit that you do not name, as apply does")
