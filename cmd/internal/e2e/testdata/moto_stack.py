@@ -22,9 +22,17 @@ def clean_json(value, resources):
     result = plain_clean_json(value, resources)
     if isinstance(result, dict) and result.get("DeviceName") == "/dev/xvda" and "Ebs" in result:
         result["Ebs"].setdefault("VolumeSize", 8)
+    if isinstance(result, dict) and result.get("Type") == "AWS::AutoScaling::AutoScalingGroup":
+        tag_with_stack(result["Properties"], resources)
     if not isinstance(value, list):
         return result
     return [item for text, item in zip(value, result) if item is not None or "AWS::NoValue" not in json.dumps(text)]
+
+
+def tag_with_stack(group, resources):
+    """CloudFormation tags a group with the name of its stack."""
+    name = {"Key": "aws:cloudformation:stack-name", "Value": resources["AWS::StackName"], "PropagateAtLaunch": True}
+    group["Tags"] = [*group.get("Tags", []), name]
 
 
 def parameters(stack):
