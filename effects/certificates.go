@@ -13,7 +13,8 @@ import (
 // instance knows that from its own data or, before it joins, from the order of the operator.
 func (e *Effects) observeEncryption() {
 	disk := &e.facts.Disk
-	e.facts.HasCertificates = (disk.Encryption.PlainPeers() || disk.Encryption == states.PeersEncrypted && e.facts.PlainHTTP == states.No) && e.Authority.Valid()
+	isClosingHTTP := disk.Encryption == states.PeersEncrypted && e.facts.PlainHTTP == states.No
+	e.facts.HasCertificates = (disk.Encryption.PlainPeers() || isClosingHTTP) && e.Authority.Valid()
 	e.observeKeys()
 	e.Peers.PermitHTTP(disk.Encryption.PlainClients() || disk.State == states.DiskEmpty && e.clusterIsPlain())
 }

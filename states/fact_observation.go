@@ -45,12 +45,12 @@ type Observation struct {
 	// The running cluster, and what this daemon does for the cluster.
 
 	Cluster        Cluster      // the running cluster, as etcd reports it
-	Service        Service      // which members serve clients
+	Service        Service      // the members that serve clients
 	Shedding       bool         // this daemon resets the local server's client connections
 	Speeds         []Speed      // the local member's speed; on the leader, every healthy member's
 	Access         Access       // the users and roles of the local server
 	AuthEnabledFor uint64       // the ID of the cluster in which this daemon enabled authentication
-	DaemonLeases   DaemonLeases // which members have a daemon
+	DaemonLeases   DaemonLeases // the members that have a daemon
 	Join           Join         // this instance's attempt to join
 	DNS            DNS          // the records in the hosted zone
 	Ending         Ending       // whether this daemon or this instance is being stopped
@@ -61,7 +61,7 @@ type Observation struct {
 	Archive       Archive       // the state of this daemon's archive writer
 	Mark          Mark          // when a cluster last had a quorum and a complete archive
 	Verification  Verification  // the last verification of the archive
-	ArchiveMatch  ArchiveMatch  // which members have the same data as the archive
+	ArchiveMatch  ArchiveMatch  // the members whose data equals the archive's
 	ArchiveAccess ArchiveAccess // whether this instance can reach the archive
 	Earlier       Earlier       // archived data from which the group's first cluster can start
 

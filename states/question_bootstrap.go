@@ -34,7 +34,7 @@ func (t *turn) bootstrapDue() reason {
 		if t.Disk.SetAside && !t.Claim.Record.restores() {
 			return obstacle("the data of the first start was moved away: joining once the other members have formed the cluster")
 		}
-		if why := cmp.Or(t.awaitedPeer(), t.unfencedPeer()); why != "" {
+		if why := cmp.Or(t.awaitedPeer(), t.unconfirmedPeer()); why != "" {
 			return obstacle(why)
 		}
 		return reason{unblocked, "listed in the bootstrap claim"}

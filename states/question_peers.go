@@ -59,29 +59,29 @@ func (t *turn) toleratesSilence() bool {
 	return isCurrent && silent > 0 && silent <= t.Claim.Record.numberAfter(toleratesMark) && !t.hasLostRestoredData()
 }
 
-// unfencedPeer returns what an operator's restore waits for beside the silent instances; empty if
+// unconfirmedPeer returns what an operator's restore waits for beside the silent instances; empty if
 // for nothing. A closed peer port can mean a reboot, after which the member starts its old data if AWS
 // is unavailable, and forms a quorum with the silent members. The wait ends, because the status port
 // may be closed.
-func (t *turn) unfencedPeer() string {
+func (t *turn) unconfirmedPeer() string {
 	r := &t.Claim.Record
 	if !r.restores() || r.IsAutomatic() || t.Now.Sub(later(t.entered, t.ServerSeenAt)) >= totalLossWait {
 		return ""
 	}
-	silent, unfenced := 0, []string(nil)
+	silent, unconfirmed := 0, []string(nil)
 	for i := range t.Group.Instances {
 		switch in := &t.Group.Instances[i]; {
 		case !t.mayBeOtherVoter(in):
 		case t.peer(in.ID).Answers == Unknown:
 			silent++
 		case !t.reportsEmptyDisk(in.ID):
-			unfenced = append(unfenced, in.ID)
+			unconfirmed = append(unconfirmed, in.ID)
 		}
 	}
-	if silent == 0 || len(unfenced) == 0 || silent+len(unfenced) <= r.numberAfter(toleratesMark) {
+	if silent == 0 || len(unconfirmed) == 0 || silent+len(unconfirmed) <= r.numberAfter(toleratesMark) {
 		return ""
 	}
-	return "waiting up to " + totalLossWait.String() + " for the daemon of " + unfenced[0] + " to move its old data away"
+	return "waiting up to " + totalLossWait.String() + " for the daemon of " + unconfirmed[0] + " to move its old data away"
 }
 
 func (t *turn) mayBeOtherVoter(in *Instance) bool {

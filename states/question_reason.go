@@ -14,7 +14,7 @@ const (
 	otherCause
 	unreachableCluster // the members of the claim may still have their data
 	archiveForbids     // see [turn.firstClusterBlocked]
-	unreadClaim
+	awaitsAWS          // the claim or the group must be read first
 )
 
 func obstacle(text string) reason { return reason{otherCause, text} }
