@@ -24,10 +24,11 @@ func withRuntime(environ []string, memory int64) []string {
 	if i := slices.IndexFunc(environ, func(entry string) bool { return strings.HasPrefix(entry, "GODEBUG=") }); i >= 0 {
 		debug += "," + strings.TrimPrefix(environ[i], "GODEBUG=")
 	}
-	// The collector would let garbage double the heap. The rest is for the system and the page cache.
+	// etcd's heap is small beside the garbage of its requests, so rare collections save a tenth of its
+	// processor time. The limit leaves memory for the system and the page cache.
 	var limit []string
 	if memory > 0 {
-		limit = []string{"GOMEMLIMIT=" + strconv.FormatInt(memory/10*7, 10)}
+		limit = []string{"GOGC=400", "GOMEMLIMIT=" + strconv.FormatInt(memory/10*7, 10)}
 	}
 	return slices.Concat(limit, environ, []string{debug}) // the last value of a name counts
 }

@@ -61,9 +61,9 @@ func TestExit_NamesMemoryOnlyWithEvidence(t *testing.T) {
 }
 
 func TestRuntime_KeepsTheOperatorsSettings(t *testing.T) {
-	for want, given := range map[[2]string][]string{
-		{"GOMEMLIMIT=700", "GODEBUG=multipathtcp=0"}:            nil,
-		{"GOMEMLIMIT=1GiB", "GODEBUG=multipathtcp=0,gctrace=1"}: {"GOMEMLIMIT=1GiB", "GODEBUG=gctrace=1"},
+	for want, given := range map[[3]string][]string{
+		{"GOGC=400", "GOMEMLIMIT=700", "GODEBUG=multipathtcp=0"}:            nil,
+		{"GOGC=100", "GOMEMLIMIT=1GiB", "GODEBUG=multipathtcp=0,gctrace=1"}: {"GOGC=100", "GOMEMLIMIT=1GiB", "GODEBUG=gctrace=1"},
 	} {
 		if got := (&exec.Cmd{Env: withRuntime(given, 1000)}).Environ(); !slices.Equal(got, want[:]) {
 			t.Errorf("%q: got %q, want %q", given, got, want)

@@ -37,7 +37,7 @@ import (
 // Run runs the daemon. It returns nil when the daemon was asked to stop and etcd has stopped.
 func Run(ctx context.Context, c config.Config, load func() (config.Config, error), version string, out io.Writer) error {
 	runtime.GOMAXPROCS(1)  // it is mostly idle, and etcd needs the cores; waking a second thread costs more than it saves
-	debug.SetGCPercent(30) // the collector has little to do, and etcd needs the memory
+	debug.SetGCPercent(50) // the collector has little to do, and etcd needs the memory
 	c.UseStoredKeys()
 	board := status.NewBoard(version, rules(&c))
 	board.Zone, board.Regions, board.Behaviour = c.HostedZone, c.ActiveRegions, behaviourOf(&c)
