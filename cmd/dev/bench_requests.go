@@ -20,11 +20,31 @@ import (
 
 // requestShape is a load in which workers send one kind of request without a pause.
 type requestShape struct {
-	name             string
-	workers, clients int
-	valueSize        int
-	watches          int // of all the application's keys, each on its own stream
-	send             func(ctx context.Context, etcd *clientv3.Client, key, value string) error
+	name      string
+	workers   int
+	valueSize int
+	watches   int // of all the application's keys, each on its own stream
+	connect   connector
+}
+
+// sender sends one request over its own connections.
+type sender func(ctx context.Context, key, value string) error
+
+// connector opens the connections of a load, which last as long as ctx.
+type connector func(ctx context.Context, l *shapeLoad) ([]sender, error)
+
+// direct connects clients of the application to etcd.
+func direct(clients int, send func(ctx context.Context, etcd *clientv3.Client, key, value string) error) connector {
+	return func(ctx context.Context, l *shapeLoad) (senders []sender, err error) {
+		for range clients {
+			etcd, err := l.dial(ctx)
+			if err != nil {
+				return nil, err
+			}
+			senders = append(senders, func(ctx context.Context, key, value string) error { return send(ctx, etcd, benchPrefix+key, value) })
+		}
+		return senders, nil
+	}
 }
 
 // shapeKeys is the number of keys that the requests go round.
@@ -64,25 +84,23 @@ func sendSession(ctx context.Context, etcd *clientv3.Client, key, value string) 
 }
 
 var (
+	// filling writes every key once, so that reads find a value.
+	filling = requestShape{"filling", 100, 256, 0, direct(1, sendPut)}
+
 	usualShapes = []requestShape{
-		{"reads", 100, 1, 256, 0, sendGet},
-		{"writes with 100 watches", 100, 1, 256, 100, sendPut},
-		{"writes", 100, 1, 256, 0, sendPut},
+		{"reads", 100, 256, 0, direct(1, sendGet)},
+		{"writes with 100 watches", 100, 256, 100, direct(1, sendPut)},
+		{"writes", 100, 256, 0, direct(1, sendPut)},
 	}
 	otherShapes = []requestShape{
-		{"reads over 3,000 connections", 1000, 1000, 256, 0, sendGet},
-		{"lists of 500 keys", 10, 1, 256, 0, sendList},
-		{"leases", 100, 1, 256, 0, sendSession},
-		{"transactions of 4 KiB", 100, 1, 4 << 10, 0, sendUpdate},
-		{"writes of 100 KiB", 10, 1, 100 << 10, 0, sendPut},
+		{"reads over 3,000 connections", 1000, 256, 0, direct(1000, sendGet)},
+		{"lists of 500 keys", 10, 256, 0, direct(1, sendList)},
+		{"leases", 100, 256, 0, direct(1, sendSession)},
+		{"transactions of 4 KiB", 100, 4 << 10, 0, direct(1, sendUpdate)},
+		{"writes of 100 KiB", 10, 100 << 10, 0, direct(1, sendPut)},
+		{"updates through kube-apiserver", 50, 1 << 10, 0, throughKubernetes},
 	}
 )
-
-// shapeResult is what a cluster has served.
-type shapeResult struct {
-	took      []time.Duration // each request
-	processor time.Duration   // of the servers and the daemons
-}
 
 func (b *bench) measureUsualRequests(ctx context.Context) error {
 	return b.compareRequests(ctx, usualShapes)
@@ -96,72 +114,125 @@ func (b *bench) measureOtherRequests(ctx context.Context) error {
 func (b *bench) compareRequests(ctx context.Context, shapes []requestShape) error {
 	return b.pair(ctx, b.rig, b.rig, true, func(ctx context.Context, measured, baseline *benchCluster) error {
 		for _, shape := range shapes {
-			results := map[*benchCluster]*shapeResult{measured: {}, baseline: {}}
-			for _, c := range []*benchCluster{measured, baseline, baseline, measured} {
-				if err := c.serve(ctx, shape, results[c]); err != nil {
-					return fmt.Errorf("%s: %w", shape.name, err)
-				}
-			}
-			for _, c := range []*benchCluster{measured, baseline} {
-				r := results[c]
-				slices.Sort(r.took)
-				b.add(c, shape.name+" for each processor second", "requests", float64(len(r.took))/r.processor.Seconds())
-				b.add(c, shape.name+": latency, median", "ms", 1000*r.took[len(r.took)/2].Seconds())
-				b.add(c, shape.name+": latency, 99th percentile", "ms", 1000*r.took[len(r.took)*99/100].Seconds())
+			if err := b.compareShape(ctx, &shapeLoad{benchCluster: measured, shape: shape}, &shapeLoad{benchCluster: baseline, shape: shape}); err != nil {
+				return fmt.Errorf("%s: %w", shape.name, err)
 			}
 		}
 		return nil
 	})
 }
 
-// serve adds one window of a load to a result. The processor time lasts until all watches and the
-// archive have the writes.
-func (c *benchCluster) serve(ctx context.Context, shape requestShape, result *shapeResult) error {
+// compareShape loads the clusters in turn, because the speed of a shared machine changes within
+// seconds. Both clusters' processor time is counted over the same period, which ends when the archive
+// has the writes. So both pay for the same idle time.
+func (b *bench) compareShape(ctx context.Context, measured, baseline *shapeLoad) error {
+	const turns, window = 4, 2 * time.Second
+	defer measured.cleanup.Wait()
+	defer baseline.cleanup.Wait()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	all, err := c.settled(ctx)
+	if err := errors.Join(measured.open(ctx), baseline.open(ctx)); err != nil {
+		return err
+	}
+	view := measured.Look(ctx)
+	if err := errors.Join(awaitArchive(ctx, view), measured.lap(), baseline.lap()); err != nil {
+		return err
+	}
+	for _, l := range slices.Repeat([]*shapeLoad{measured, baseline, baseline, measured}, turns) {
+		if err := l.serve(ctx, window); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(awaitArchive(ctx, view), measured.lap(), baseline.lap()); err != nil {
+		return err
+	}
+	for _, l := range []*shapeLoad{measured, baseline} {
+		slices.Sort(l.took)
+		b.add(l.benchCluster, l.shape.name+" for each processor second", "requests", float64(len(l.took))/l.lastLap.Seconds())
+		b.add(l.benchCluster, l.shape.name+": latency, median", "ms", 1000*l.took[len(l.took)/2].Seconds())
+		b.add(l.benchCluster, l.shape.name+": latency, 99th percentile", "ms", 1000*l.took[len(l.took)*99/100].Seconds())
+	}
+	return nil
+}
+
+// shapeLoad is a load at one cluster, and what the cluster has served.
+type shapeLoad struct {
+	*benchCluster
+	shape     requestShape
+	endpoints []string
+	pids      []int // of the servers and the daemons
+	senders   []sender
+	events    *atomic.Int64   // received by the watches
+	took      []time.Duration // each request
+	cleanup   sync.WaitGroup  // of the connections and programs, after the end of their context
+
+	processor, lastLap time.Duration
+}
+
+// open writes the keys, and connects the clients and the watches.
+func (l *shapeLoad) open(ctx context.Context) error {
+	all, err := l.settled(ctx)
 	if err != nil {
 		return err
 	}
-	var endpoints []string
-	var pids []int
 	for _, in := range all {
-		endpoints, pids = append(endpoints, in.Etcd.URL), append(pids, c.EtcdPID(in.ID))
-		if !c.bare {
-			pids = append(pids, c.DaemonPID(in.ID))
+		l.endpoints, l.pids = append(l.endpoints, in.Etcd.URL), append(l.pids, l.EtcdPID(in.ID))
+		if !l.bare {
+			l.pids = append(l.pids, l.DaemonPID(in.ID))
 		}
 	}
-	clients := make([]*clientv3.Client, shape.clients)
-	for i := range clients {
-		if clients[i], err = clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: c.application, Logger: zap.NewNop(), Context: ctx}); err != nil {
+	for _, shape := range []requestShape{filling, l.shape} { // the load's first requests also complete the handshakes
+		if l.senders, err = shape.connect(ctx, l); err != nil {
 			return err
 		}
-		defer clients[i].Close()
+		if _, err := shape.run(ctx, l.senders, func(n int64) bool { return n < shapeKeys }); err != nil {
+			return err
+		}
 	}
-	prepare := requestShape{workers: max(shape.clients, 100), valueSize: 256, send: sendPut}
-	if _, err := prepare.run(ctx, clients, func(n int64) bool { return n < shapeKeys }); err != nil {
-		return err
+	etcd, err := l.dial(ctx)
+	if err == nil {
+		l.events = watchAll(ctx, etcd, l.shape.watches)
 	}
-	events, view := watchAll(ctx, clients[0], shape.watches), c.Look(ctx)
-	if err := c.awaitArchive(ctx, view); err != nil {
-		return err
-	}
+	return err
+}
 
-	before, err := processorTime(pids)
-	end := time.Now().Add(5 * time.Second)
-	took, failed := shape.run(ctx, clients, func(int64) bool { return time.Now().Before(end) })
-	for failed == nil && events.Load() < int64(shape.watches*len(took)) {
-		failed = sleep(ctx, lookPause)
+// dial returns a client of the application, which lasts as long as ctx.
+func (l *shapeLoad) dial(ctx context.Context) (*clientv3.Client, error) {
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: l.endpoints, TLS: l.application, Logger: zap.NewNop(), Context: ctx})
+	if err == nil {
+		l.cleanup.Go(func() { <-ctx.Done(); _ = etcd.Close() })
 	}
-	archived := c.awaitArchive(ctx, view)
-	after, afterErr := processorTime(pids)
-	result.took, result.processor = append(result.took, took...), result.processor+after-before
-	return errors.Join(err, failed, archived, afterErr)
+	return etcd, err
+}
+
+// serve sends requests for a time, and waits until all watches have the writes.
+func (l *shapeLoad) serve(ctx context.Context, window time.Duration) error {
+	end := time.Now().Add(window)
+	took, err := l.shape.run(ctx, l.senders, func(int64) bool { return time.Now().Before(end) })
+	l.took = append(l.took, took...)
+	for err == nil && l.events.Load() < int64(l.shape.watches*len(l.took)) {
+		err = sleep(ctx, lookPause)
+	}
+	return err
+}
+
+// lap sets lastLap to the cluster's processor time since the previous call.
+func (l *shapeLoad) lap() error {
+	var sum time.Duration
+	for _, pid := range l.pids {
+		used, _, err := usage(pid)
+		if err != nil {
+			return err
+		}
+		sum += used
+	}
+	l.processor, l.lastLap = sum, sum-l.processor
+	return nil
 }
 
 // awaitArchive looks rarely, and only at the leader's daemon, because its requests count too.
-func (c *benchCluster) awaitArchive(ctx context.Context, v *clusterview.View) error {
-	for written := time.Now(); !c.bare; {
+func awaitArchive(ctx context.Context, v *clusterview.View) error {
+	for written := time.Now(); ; {
 		if until, err := rig.ArchivedUntil(ctx, v); err != nil || until.After(written) {
 			return err
 		}
@@ -169,11 +240,10 @@ func (c *benchCluster) awaitArchive(ctx context.Context, v *clusterview.View) er
 			return err
 		}
 	}
-	return nil
 }
 
 // run sends requests for as long as goesOn accepts their number, and returns how long each took.
-func (s *requestShape) run(ctx context.Context, clients []*clientv3.Client, goesOn func(int64) bool) ([]time.Duration, error) {
+func (s *requestShape) run(ctx context.Context, senders []sender, goesOn func(int64) bool) ([]time.Duration, error) {
 	var next atomic.Int64
 	var workers sync.WaitGroup
 	took, failed := make([][]time.Duration, s.workers), make([]error, s.workers)
@@ -183,7 +253,7 @@ func (s *requestShape) run(ctx context.Context, clients []*clientv3.Client, goes
 			for n := next.Add(1) - 1; goesOn(n) && failed[w] == nil; n = next.Add(1) - 1 {
 				_, _ = rand.Read(value) // never fails
 				begun := time.Now()
-				failed[w] = s.send(ctx, clients[w%len(clients)], fmt.Sprintf("%s%06d", benchPrefix, n%shapeKeys), string(value))
+				failed[w] = senders[w%len(senders)](ctx, fmt.Sprintf("%06d", n%shapeKeys), string(value))
 				took[w] = append(took[w], time.Since(begun))
 			}
 		})
@@ -205,15 +275,4 @@ func watchAll(ctx context.Context, etcd *clientv3.Client, watches int) *atomic.I
 		}()
 	}
 	return &events
-}
-
-func processorTime(pids []int) (sum time.Duration, err error) {
-	for _, pid := range pids {
-		used, _, err := usage(pid)
-		if err != nil {
-			return 0, err
-		}
-		sum += used
-	}
-	return sum, nil
 }
