@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -127,6 +128,8 @@ func (r *reverter) whySkipped(ctx context.Context, leases *archive.LiveLeases, d
 		return "it belongs to etcd-appliance; to revert it, name it with --prefix", nil
 	case d.Then.GetLease() != 0 && d.Now != nil:
 		return "it had a lease", nil
+	case isLock(d.Then):
+		return "it was a lock or a candidate of an election, which its client may have released", nil
 	}
 	isPermitted, err := leases.Permit(ctx, d)
 	switch {
@@ -138,6 +141,12 @@ func (r *reverter) whySkipped(ctx context.Context, leases *archive.LiveLeases, d
 		return "it is not deleted", nil
 	}
 	return "", nil
+}
+
+// isLock reports whether a key is named after its lease, as those of etcd's locks and elections are
+// (client/v3/concurrency). A released lock would come back with an owner that never releases it.
+func isLock(kv *mvccpb.KeyValue) bool {
+	return kv.GetLease() != 0 && bytes.HasSuffix(kv.GetKey(), fmt.Appendf(nil, "/%x", kv.GetLease()))
 }
 
 // whyLeased explains a key that [archive.LiveLeases] does not permit to write.

@@ -201,6 +201,14 @@ func TestRevert_PutsDeletedKeyBackOnItsLease(t *testing.T) {
 	}
 }
 
+func TestRevert_LeavesLockReleased(t *testing.T) {
+	w := newRevertWorld("jobs/9=1 lock/9=@9 service/19=1@9", "")
+	got, err := w.run(t.Context(), RevertRequest{Apply: true})
+	if err != nil || w.keys() != "jobs/9=1 service/19=1@9" || got.Skipped != 1 || !w.hasSaid("lock/9: it was a lock") {
+		t.Errorf("%s: %+v, %v: %q", w.keys(), got, err, w.said)
+	}
+}
+
 func TestRevert_WritesOnlySelectedKeys(t *testing.T) {
 	const all = "/a/1 /a/b/1 /ab /c/shop /c/shop-2/x /c/shop/x /c/specs/shop/x _etcd-appliance/allowed _etcd-appliance/lock"
 	for _, c := range []struct{ prefixes, patterns, want, warns string }{

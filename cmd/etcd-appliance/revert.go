@@ -40,9 +40,9 @@ To undo everything since --at, add --until now. Without --until or --keep-after,
 of --at. Writes made after the command starts are kept.
 
 Undoing the creation of a key deletes the key, unless you add --no-delete. A
-deleted key comes back on its lease if the lease still exists, even a lock that
-was released. Other keys with a lease are skipped, because they belong to the
-client that renews the lease.
+deleted key comes back on its lease if the lease still exists, except for the
+keys of etcd's locks and elections. Other keys with a lease are skipped, because
+they belong to the client that renews the lease.
 
 A revert of up to 100 keys and 1 MiB is atomic, unless the cluster has lower
 request limits. A larger revert is written in parts. If you interrupt it, run
