@@ -40,8 +40,9 @@ func newSnapshotSaveCommand() *cobra.Command {
 		Short: "write the cluster's data to a file",
 		Long: `Write the cluster's data to a snapshot file on this machine. The command builds
 the file from the archive, so it also works for a deleted cluster. The file has
-all writes up to now, or up to --at or --revision. The command warns if it
-cannot confirm that the archive has the last writes.
+all writes up to now, or up to --at or --revision. The command fails if the
+archive lacks the cluster's last writes, and warns if the cluster does not
+respond.
 
 The file appears only when it is complete, and never replaces an existing file.
 Use - for standard output. You can restore the file with snapshot restore, or
@@ -86,8 +87,7 @@ instance with the newest data, or the one that you name with --instance.`,
 		isDeleted := c.Stack != nil && c.Stack.Group == ""
 		if target.Time = at.Time; target == (archive.Target{}) && !isDeleted {
 			if target, err = snapshot.Current(ctx, c); err != nil {
-				c.Note("warning: cannot tell whether the archive has the last writes: %v", err)
-				c.Note("if the cluster has no quorum, --from-disk saves the data of a surviving member")
+				return err
 			}
 		}
 		plan, err := snapshot.Save(ctx, c, nil, target, out)

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +47,24 @@ func TestArchive_GapFailsVerificationUntilItIsAccepted(t *testing.T) {
 	e.wantRun(cli.ExitFailure, gap, "archive", "verify")
 	e.wantRun(cli.ExitOK, "Accepted the gaps up to revision 6", "archive", "accept", "--yes")
 	e.wantRun(cli.ExitOK, "can be restored up to revision 9", "archive", "verify")
+}
+
+func TestSnapshot_FailsWhileArchiveIsBehind(t *testing.T) {
+	t.Parallel()
+	e := startWithoutWriter(t)
+	e.desk.set("ETCD_APPLIANCE_ARCHIVE", undoArchive)
+	e.put("key", "not archived")
+	for _, step := range []struct {
+		args, want string
+		code       int
+	}{
+		{"snapshot save a.db", "lacks the cluster's last writes", cli.ExitFailure},
+		{"snapshot save a.db --revision 3", "wrote revision 3", cli.ExitOK}, // the failure has left no file
+	} {
+		if code, out := e.desk.execute(strings.Fields(step.args)...); code != step.code || !strings.Contains(out, step.want) {
+			t.Errorf("%s: exit %d, want %d and %q:\n%s", step.args, code, step.code, step.want, out)
+		}
+	}
 }
 
 func TestArchive_NeedsDirectoryForTemporaryFiles(t *testing.T) {

@@ -116,6 +116,7 @@ func endsEarlier(err error) bool {
 const archivedWithin = 30 * time.Second
 
 // Current returns the target with all writes that the cluster has acknowledged, once the archive has them.
+// If the cluster does not respond, the archive is the best source, so the target is its newest data.
 func Current(ctx context.Context, c *command.Call) (none archive.Target, err error) {
 	store, err := c.Archive(ctx, nil)
 	if err != nil {
@@ -123,7 +124,9 @@ func Current(ctx context.Context, c *command.Call) (none archive.Target, err err
 	}
 	now, err := cluster.Ask(ctx, c.Cluster, c.PositionQuery())
 	if err != nil {
-		return none, err
+		c.Note("warning: cannot tell whether the archive has the last writes: %v", err)
+		c.Note("if the cluster has no quorum, --from-disk saves the data of a surviving member")
+		return none, nil
 	}
 	ui.WaitsFor(ctx, fmt.Sprintf("revision %d to reach the archive", now.Revision))
 	target := archive.Target{Cluster: archive.ClusterID(now.Cluster), Revision: now.Revision}
@@ -132,7 +135,8 @@ func Current(ctx context.Context, c *command.Call) (none archive.Target, err err
 			return target, nil
 		}
 		if time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil {
-			return none, err
+			return none, cli.WithHint(fmt.Errorf("the archive lacks the cluster's last writes: %w", err),
+				"etcd-appliance status shows why. To save older data, add --revision with a revision that etcd-appliance archive list shows")
 		}
 	}
 }
