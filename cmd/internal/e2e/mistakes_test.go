@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -111,6 +113,14 @@ func TestRekey_IsTakenBackBeforeItBegins(t *testing.T) {
 	t.Parallel()
 	ctx, r, _ := upgradeRigFrom(t, 3, rig.Options{EtcdDir: rigtest.Etcd(t), EtcdVersion: "3.7", Args: []string{"--tag-interval=1s"}})
 	takeBack(ctx, t, r, "rekey", newKeyFlag(ctx, t, r))
+
+	migrating := filepath.Join(t.TempDir(), "environment")
+	if err := os.WriteFile(migrating, []byte("ETCD_APPLIANCE_JOIN=127.0.0.9\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := tryChange(ctx, t, r, "rekey", newKeyFlag(ctx, t, r), "--environment-file="+migrating); err == nil || !strings.Contains(out, "while Join is set") {
+		t.Errorf("got %v, want a refusal during a migration", err)
+	}
 }
 
 func newKeyFlag(ctx context.Context, t *testing.T, r *rig.Rig) string {

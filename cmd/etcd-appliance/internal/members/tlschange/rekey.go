@@ -39,6 +39,10 @@ func (f *Flags) Rekey(ctx context.Context, call *command.Call, asked Rotation) e
 		return cli.UsageError(cli.WithHint(errors.New("no current key specified"),
 			"specify it with --authority-key; to encrypt a cluster that has none, use etcd-appliance secure"))
 	}
+	if len(c.Join) > 0 && !f.cancel { // the trust in the old cluster's CA is stored for the current key only
+		return cli.WithHint(errors.New("the key cannot be rotated while Join is set, because the old CA's clients and new instances would be locked out"),
+			"finish the migration, give its clients new certificates, and run etcd-appliance update --set Join=")
+	}
 	r := rekeyer{Rotation: asked, clusterName: c.ClusterName, alias: aliasOf(call.Stack, &c)}
 	if err := r.findKeys(ctx, call, &c); err != nil {
 		return err
