@@ -181,7 +181,7 @@ func (d *deletion) describePlan() {
 		return "Keeps"
 	})
 	if d.left.bucket == "" || d.left.owns(d.left.bucket) {
-		d.Show("Loses", "ALL DATA, permanently")
+		d.Show("Loses", "ALL DATA, with every backup")
 	}
 }
 
