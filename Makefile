@@ -326,7 +326,7 @@ test-programs: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL)
 
 # The demo mostly waits, so it runs beside the tests. Its decisions are only printed if it fails.
 .PHONY: test
-test: test-programs ## run the short tests, 100 simulated clusters and the demo: five minutes
+test: test-programs ## run the short tests, 100 simulated clusters and the demo: ten minutes on two cores, after the first build
 	$(call say,run the short tests beside the demo)
 	@mkdir -p .cache/test
 	@$(DEV) demo --plain >.cache/test/demo.log 2>&1 & demo=$$!; \

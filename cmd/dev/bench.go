@@ -73,7 +73,7 @@ func newBenchCommand() *cobra.Command {
 		Short: "measure the daemon beside bare etcd servers, and print a table",
 		Long: `Form, repair, upgrade and restore clusters of real etcd processes in an AWS on loopback,
 and print a table of what it took. Beside each cluster runs one that is compared with it.
-docs/dev/performance.md explains the table. A round takes 7 minutes. The command fails if a
+docs/dev/performance.md explains the table. A round takes 12 minutes. The command fails if a
 result is more than a fifth worse than its target, or if writes without an
 archive are more than 5 % slower than those of bare etcd.`,
 		Example: "  etcd-appliance-dev bench --rounds 1 --only upgrade",

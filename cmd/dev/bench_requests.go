@@ -94,11 +94,13 @@ var (
 	}
 	otherShapes = []requestShape{
 		{"reads over 3,000 connections", 1000, 256, 0, direct(1000, sendGet)},
+		{"10 writers with 100 watches", 10, 256, 100, direct(1, sendPut)}, // the watches keep up, so etcd sends each event alone
 		{"lists of 500 keys", 10, 256, 0, direct(1, sendList)},
 		{"leases", 100, 256, 0, direct(1, sendSession)},
+		{"updates through kube-apiserver", 50, 1 << 10, 0, throughKubernetes},
+		// Large values come last, because the snapshots of their data would count for the next load.
 		{"transactions of 4 KiB", 100, 4 << 10, 0, direct(1, sendUpdate)},
 		{"writes of 100 KiB", 10, 100 << 10, 0, direct(1, sendPut)},
-		{"updates through kube-apiserver", 50, 1 << 10, 0, throughKubernetes},
 	}
 )
 
