@@ -377,11 +377,13 @@ func (w *Watcher) askDNS(ctx context.Context) (DNS, error) {
 	if published.A, err = w.dns.addresses(ctx, name); err != nil {
 		return DNS{}, err
 	}
+	names := []string{httpService}
 	for _, s := range services {
-		for _, service := range []string{s.Name, s.Name + ssl} {
-			if published.SRV[service], err = w.dns.endpoints(ctx, service+"._tcp."+name); err != nil {
-				return DNS{}, err
-			}
+		names = append(names, s.Name, s.Name+ssl)
+	}
+	for _, service := range names {
+		if published.SRV[service], err = w.dns.endpoints(ctx, service+"._tcp."+name); err != nil {
+			return DNS{}, err
 		}
 	}
 	return published, nil

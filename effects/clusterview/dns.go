@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // services are the services that a cluster publishes. Users of the predecessor look up "_etcd"; etcd and its clients look up the other two, with the
@@ -18,6 +20,9 @@ var services = []struct {
 }{{"_etcd-server", true}, {"_etcd-client", false}, {"_etcd", false}}
 
 const ssl = "-ssl"
+
+// httpService has the ports for HTTP clients. A cluster without such a port does not publish it.
+const httpService = "_etcd-client-ssl-http"
 
 // DNS has the published records of a cluster.
 type DNS struct {
@@ -37,27 +42,36 @@ func (v *View) DNSRight() error {
 	if got := v.DNS.A; !sameSet(got, addresses) {
 		return fmt.Errorf("the A records are %v, the members are %v", got, addresses)
 	}
+	lists := func(service string, port int) error {
+		var want []string
+		for _, address := range addresses {
+			want = append(want, net.JoinHostPort(address, strconv.Itoa(port)))
+		}
+		if got := v.DNS.SRV[service]; !sameSet(got, want) {
+			return fmt.Errorf("the SRV records of %s resolve to %v, the members are %v", service, got, want)
+		}
+		return nil
+	}
 	for _, s := range services {
 		port := v.ClientPort
 		if s.Peers {
 			port = v.PeerPort
 		}
-		var want []string
-		for _, address := range addresses {
-			want = append(want, net.JoinHostPort(address, strconv.Itoa(port)))
-		}
 		used, unused := s.Name, s.Name+ssl
 		if s.Name != "_etcd" && v.overTLS(port) {
 			used, unused = unused, used
 		}
-		if got := v.DNS.SRV[used]; !sameSet(got, want) {
-			return fmt.Errorf("the SRV records of %s resolve to %v, the members are %v", used, got, want)
+		if err := lists(used, port); err != nil {
+			return err
 		}
 		if got := v.DNS.SRV[unused]; len(got) > 0 {
 			return fmt.Errorf("unexpected SRV records of %s: %v", unused, got)
 		}
 	}
-	return nil
+	if len(v.DNS.SRV[httpService]) == 0 {
+		return nil
+	}
+	return lists(httpService, states.HTTPPortOf(v.ClientPort))
 }
 
 // overTLS reports whether a member has only an https URL with this port. While a cluster moves to TLS, clients can use both.

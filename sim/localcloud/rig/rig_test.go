@@ -199,8 +199,8 @@ func wrongDNSIsNoticed(ctx context.Context, t *testing.T, r *rig.Rig) {
 			t.Errorf("%s %s is right again, and that is not noticed: %v", set.Type, *set.Name, v.DNSRight())
 		}
 	}
-	if changed != 4 {
-		t.Errorf("%d record sets list the members, want 4", changed)
+	if changed != 5 {
+		t.Errorf("%d record sets list the members, want 5", changed)
 	}
 }
 

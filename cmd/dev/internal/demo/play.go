@@ -120,7 +120,7 @@ func (p *play) checks(ctx context.Context, size int) []check {
 		{fmt.Sprintf("a client wrote until all instances were terminated: %d keys were acknowledged", written.Acked), wrote},
 		{"every acknowledged key can be read from each member", p.writer.Verify(ctx, addresses...)},
 		{"the cluster ID never changed until then", p.one},
-		{"the A record and the three SRV records list the members", v.DNSRight()},
+		{"the A and SRV records list the members", v.DNSRight()},
 		{"the claim in DNS names this cluster, and says that it has formed", v.ClaimRight()},
 	}
 }
