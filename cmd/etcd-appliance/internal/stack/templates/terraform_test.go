@@ -206,7 +206,7 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 			if parameters["ClientSecurityGroup"] != "" {
 				tf.checkRefuses(t, "volume_iops = 16000\nvolume_throughput = 2000", "volume_size to 32", "The instance type cannot")
 				tf.checkRefuses(t, "volume_iops = 3000\nvolume_throughput = 751\n"+`client_security_groups = { app = "sg-0123" }`, "volume_iops to 3004", "no matching EC2 Security Group")
-				if want := `[[[2379,2379,[],["CLIENTS"]]]]`; got["balancer rules"] != want || !strings.Contains(got["rules"], `[2382,2382,[],["CLIENTS"]]`) {
+				if want := `[[2379,2379,[],["CLIENTS"]],[2383,2383,[],["CLIENTS"]]]`; got["balancer rules"] != want || !strings.Contains(got["rules"], `[2382,2382,[],["CLIENTS"]]`) {
 					t.Errorf("the load balancer admits %s, and the members %s", got["balancer rules"], got["rules"])
 				}
 			}
@@ -214,7 +214,7 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 			stack := startMoto(t)
 			stack.addNetwork(t, parameters)
 			// moto makes every load balancer of a stack an Application Load Balancer, which has no TCP listeners.
-			template := strings.Replace(CloudFormation(), "!Ref Balancer\n      Protocol: TCP", "!Ref Balancer\n      Protocol: HTTP", 1)
+			template := strings.ReplaceAll(CloudFormation(), "!Ref Balancer\n      Protocol: TCP", "!Ref Balancer\n      Protocol: HTTP")
 			for what, want := range stack.resources(t, stack.deploy(t, "etcd-cluster-releaseetcd-ready", template, parameters)) {
 				if got[what] != want {
 					t.Errorf("%s: Terraform creates\n%s\nand CloudFormation\n%s", what, got[what], want)
@@ -294,12 +294,12 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 	all["launch template"] = marshal(t, data)
 
 	for what, args := range map[string][]string{
-		"group":    {"autoscaling", "describe-auto-scaling-groups", "--query", "AutoScalingGroups[0].[AutoScalingGroupName,MinSize,MaxSize,DesiredCapacity,HealthCheckType,Tags,length(TargetGroupARNs)]"},
+		"group":    {"autoscaling", "describe-auto-scaling-groups", "--query", "AutoScalingGroups[0].[AutoScalingGroupName,MinSize,MaxSize,DesiredCapacity,HealthCheckType,sort_by(Tags,&Key),length(TargetGroupARNs)]"},
 		"balancer": {"elbv2", "describe-load-balancers", "--query", "LoadBalancers[].[Scheme,length(SecurityGroups)]"},
-		"targets": {"elbv2", "describe-target-groups", "--query", "TargetGroups[].[Protocol,Port,HealthCheckProtocol,HealthCheckPort," +
+		"targets": {"elbv2", "describe-target-groups", "--query", "sort_by(TargetGroups,&Port)[].[Protocol,Port,HealthCheckProtocol,HealthCheckPort," +
 			"HealthCheckIntervalSeconds,HealthCheckTimeoutSeconds,HealthyThresholdCount,UnhealthyThresholdCount]"},
 		"rules":          {"ec2", "describe-security-groups", "--group-ids", all["output securitygroupid"], "--query", "SecurityGroups[0].[sort_by(sort_by(IpPermissions,&FromPort),&ToPort)[].[FromPort,ToPort,sort(IpRanges[].CidrIp),UserIdGroupPairs[].GroupId],IpPermissionsEgress]"},
-		"balancer rules": {"ec2", "describe-security-groups", "--query", "SecurityGroups[?starts_with(Description,`load balancer`)].IpPermissions[*].[FromPort,ToPort,sort(IpRanges[].CidrIp),UserIdGroupPairs[].GroupId]"},
+		"balancer rules": {"ec2", "describe-security-groups", "--query", "SecurityGroups[?starts_with(Description,`load balancer`)].sort_by(IpPermissions,&FromPort)[].[FromPort,ToPort,sort(IpRanges[].CidrIp),UserIdGroupPairs[].GroupId]"},
 		"aliases":        {"kms", "list-aliases", "--query", "Aliases[?starts_with(AliasName,`alias/etcd`)].AliasName"},
 	} {
 		var out any
