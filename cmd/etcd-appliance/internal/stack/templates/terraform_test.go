@@ -214,7 +214,9 @@ func TestTerraform_CreatesSameAsStack(t *testing.T) {
 			stack := startMoto(t)
 			stack.addNetwork(t, parameters)
 			// moto makes every load balancer of a stack an Application Load Balancer, which has no TCP listeners.
-			template := strings.ReplaceAll(CloudFormation(), "!Ref Balancer\n      Protocol: TCP", "!Ref Balancer\n      Protocol: HTTP")
+			// It also knows a role's policy only by the older type.
+			template := strings.NewReplacer("!Ref Balancer\n      Protocol: TCP", "!Ref Balancer\n      Protocol: HTTP",
+				"AWS::IAM::RolePolicy", "AWS::IAM::Policy", "RoleName: !Ref Role", "Roles: [!Ref Role]").Replace(CloudFormation())
 			for what, want := range stack.resources(t, stack.deploy(t, "etcd-cluster-releaseetcd-ready", template, parameters)) {
 				if got[what] != want {
 					t.Errorf("%s: Terraform creates\n%s\nand CloudFormation\n%s", what, got[what], want)
@@ -248,10 +250,12 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 	}
 	var buckets struct{ Buckets []struct{ Name string } }
 	m.call(t, &buckets, "s3api", "list-buckets")
-	var roles struct{ Roles []struct{ RoleName string } }
+	var roles struct {
+		Roles []struct{ RoleName, RoleId string }
+	}
 	m.call(t, &roles, "iam", "list-roles")
 	all["buckets"] = fmt.Sprint(len(buckets.Buckets))
-	ids := []string{all["output hostedzoneid"], "ZONE", all["output securitygroupid"], "SECURITY-GROUP", roles.Roles[0].RoleName, "ROLE"}
+	ids := []string{all["output hostedzoneid"], "ZONE", all["output securitygroupid"], "SECURITY-GROUP", roles.Roles[0].RoleName, "ROLE", roles.Roles[0].RoleId, "ROLE-ID"}
 	for _, b := range buckets.Buckets {
 		ids = append(ids, b.Name, "BUCKET")
 	}
@@ -319,10 +323,15 @@ func (m moto) resources(t *testing.T, outputs map[string]string) map[string]stri
 		all["key policy"] = marshal(t, out.Policy)
 	}
 	for what, text := range all {
-		all[what] = strings.ReplaceAll(strings.NewReplacer(ids...).Replace(text), `"CLIENTS","BALANCER"`, `"BALANCER","CLIENTS"`) // in any order
+		all[what] = groupList.ReplaceAllStringFunc(strings.NewReplacer(ids...).Replace(text), func(list string) string {
+			return strings.Join(slices.Sorted(strings.SplitSeq(list, ",")), ",")
+		})
 	}
 	return all
 }
+
+// groupList matches the security groups of a rule, which the API returns in any order.
+var groupList = regexp.MustCompile(`"(BALANCER|CLIENTS|SECURITY-GROUP)"(,"(BALANCER|CLIENTS|SECURITY-GROUP)")+`)
 
 func marshal(t *testing.T, v any) string {
 	t.Helper()
