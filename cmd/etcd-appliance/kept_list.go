@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -91,7 +92,7 @@ func listOnInstances(ctx context.Context, c *command.Call) {
 	onEachInstance(ctx, c, func(id string, send func(io.Writer) error) {
 		c.Say("\nOn " + id + ":")
 		if err := send(c.Out); err != nil {
-			c.Say("Unknown: " + cli.Escaped(err.Error()))
+			c.Say("Unknown: " + cli.Escaped(strings.ReplaceAll(err.Error(), "\n", ": ")))
 		}
 	})
 }

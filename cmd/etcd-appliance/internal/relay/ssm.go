@@ -44,11 +44,14 @@ func commandLine(script string) string {
 	return `sh -c "$(echo ` + base64.StdEncoding.EncodeToString(compress([]byte(script))) + ` | base64 -d | gzip -d)"`
 }
 
+// ErrSilent means that an instance has not responded to Systems Manager, so nobody can log in either.
+var ErrSilent = errors.New("its SSM Agent does not respond")
+
 // silence is the end of a wait for an instance. Its text leaves out how the context has ended.
 type silence struct{ cause error }
 
-func (silence) Error() string   { return "its SSM Agent does not respond" }
-func (s silence) Unwrap() error { return s.cause }
+func (silence) Error() string     { return ErrSilent.Error() }
+func (s silence) Unwrap() []error { return []error{ErrSilent, s.cause} }
 
 func result(ctx context.Context, settings aws.Config, in *ssm.GetCommandInvocationInput) (string, error) {
 	for {

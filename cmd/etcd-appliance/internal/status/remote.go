@@ -79,7 +79,7 @@ func (v *Survey) judgeOutdated(last *Status) {
 	}
 	v.Verdict = Verdict{
 		Grade: Bad, Title: "No current status",
-		Cause: "The instances are gone, their daemons are down, or they cannot reach CloudWatch. To see what happened last, run etcd-appliance events.",
+		Cause: "The instances are gone or dead, their daemons are down, or they cannot reach CloudWatch. To see what happened last, run etcd-appliance events.",
 	}
 	v.Problems = []string{"no running instance sends its status; the status below is " + ago(v.At, last.At) + " old"}
 	for _, report := range v.cloud.Suspension {
