@@ -186,12 +186,17 @@ func (v *Survey) alarm() alarmKind {
 	return alarmKind{}
 }
 
-// firstReport returns the first problem that has a code, or nil.
+// firstReport returns the first problem that has a code, or nil. A stopped application comes last,
+// because the cluster's problems are more urgent.
 func (v *Survey) firstReport() *states.Report {
-	if i := slices.IndexFunc(v.found, func(p problem) bool { return p.Code != "" }); i >= 0 {
-		return &v.found[i].Report
+	i := slices.IndexFunc(v.found, func(p problem) bool { return p.Code != "" && p.Code != states.ApplicationStopped })
+	if i < 0 {
+		i = slices.IndexFunc(v.found, func(p problem) bool { return p.Code != "" })
 	}
-	return nil
+	if i < 0 {
+		return nil
+	}
+	return &v.found[i].Report
 }
 
 // reported returns the verdict for a report. The title is derived from the report's code.

@@ -86,6 +86,7 @@ func TestVerdict_NamesWhatMattersMost(t *testing.T) {
 		"a follower's old view of the group":                      {func(o *states.Observation) { o.Group.At, o.Group.Desired = noon.Add(-time.Hour), 1 }, nil, "good Healthy. 3 of 3 members are healthy."},
 		"authentication is on":                                    {protect, locked, "warn etcd failing. etcd: authentication is on. etcd_failing"},
 		"so for a few seconds":                                    {protect, nil, "warn Needs attention. i-a is not ready: etcd has authentication enabled"},
+		"a stopped application and missing writes":                {sick(0), []states.Report{{Code: states.ApplicationStopped, Text: "app is stopped"}, {Code: states.WritesMissing, Text: "some may be"}}, "warn Writes missing."},
 		"a report and a loss":                                     {sick(1), []states.Report{{Code: states.MemberUnhealthy, Text: "i-c is ill"}}, "warn Degraded. i-c is ill. 2 of 3 members are healthy."},
 	} {
 		o := leading()
