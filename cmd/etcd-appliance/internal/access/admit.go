@@ -393,7 +393,7 @@ func (a *Application) certify(ctx context.Context, c *config.Config, out io.Writ
 		return err
 	}
 	remark(out, "Next, copy the three files to the application's machine. Nothing renews this certificate.\n"+
-		"To let the application get and renew its own, run this command again with --role and the ARN of its IAM role.")
+		"To let the application get and renew its own, give it an IAM role: with --role of admit, or with role in the file of apply.")
 	return nil
 }
 

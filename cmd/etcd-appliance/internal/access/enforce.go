@@ -265,8 +265,12 @@ func (a *Application) ShowPlan(t *ui.Terminal, g *Grants) {
 	if g.LosesPassword {
 		t.Show("Removes", "the password of %s, which then never works again", g.User)
 	}
-	if a.MaxSize != nil && *a.MaxSize != g.HadMaxSize {
-		t.Show("Limits", "the size of its keys to %s", cmp.Or(describeSize(*a.MaxSize), "the cluster's quota"))
+	switch {
+	case a.MaxSize == nil || *a.MaxSize == g.HadMaxSize:
+	case *a.MaxSize == 0:
+		t.Show("Lifts", "the limit of its size")
+	default:
+		t.Show("Limits", "the size of its keys to %s, and stops its writes while it has more", describeSize(*a.MaxSize))
 	}
 	if g.SetsPassword && g.IsNew {
 		t.Show("Sets", "a password for %s", g.User)
