@@ -16,7 +16,7 @@ const usage = `usage: bin/playground COMMAND, as root
   app [COMMAND...]     the same on a host in the VPC, with etcdctl
   write URL DIR USER   write from that host until Ctrl-C, with the files that admit has put into DIR
   list                 list the instances
-  cut ID...            cut the power of hosts, so that a reboot does nothing
+  cut ID...            cut the power of hosts, so that a reboot does nothing; AWS notices only after impair
   hang ID...           hang guests, which a reboot resets after four minutes
   boot ID...           start them again, after cut or hang
   isolate ID...        cut machines off from AWS and all others, but not from each other or app
