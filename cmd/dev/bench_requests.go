@@ -94,7 +94,7 @@ var (
 	}
 	otherShapes = []requestShape{
 		{"reads over 3,000 connections", 1000, 256, 0, direct(1000, sendGet)},
-		{"10 writers with 100 watches", 10, 256, 100, direct(1, sendPut)}, // the watches keep up, so etcd sends each event alone
+		{"10 writers with 100 watches", 10, 256, 100, direct(1, sendPut)},
 		{"lists of 500 keys", 10, 256, 0, direct(1, sendList)},
 		{"leases", 100, 256, 0, direct(1, sendSession)},
 		{"updates through kube-apiserver", 50, 1 << 10, 0, throughKubernetes},
