@@ -3,6 +3,7 @@ package rig_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -182,6 +183,10 @@ func wrongDNSIsNoticed(ctx context.Context, t *testing.T, r *rig.Rig) {
 			t.Fatal(err)
 		}
 	}
+	check := func() error {
+		v := r.Look(ctx)
+		return errors.Join(v.DNSRight(), v.HTTPRecordRight())
+	}
 	changed := 0
 	for _, set := range all.ResourceRecordSets {
 		if len(set.ResourceRecords) != 3 {
@@ -191,12 +196,12 @@ func wrongDNSIsNoticed(ctx context.Context, t *testing.T, r *rig.Rig) {
 		fewer := set
 		fewer.ResourceRecords = set.ResourceRecords[:2]
 		upsert(fewer)
-		if v := r.Look(ctx); v.DNSRight() == nil {
+		if check() == nil {
 			t.Errorf("a value missing from %s %s is not noticed", set.Type, *set.Name)
 		}
 		upsert(set)
-		if v := r.Look(ctx); v.DNSRight() != nil {
-			t.Errorf("%s %s is right again, and that is not noticed: %v", set.Type, *set.Name, v.DNSRight())
+		if err := check(); err != nil {
+			t.Errorf("%s %s is right again, and that is not noticed: %v", set.Type, *set.Name, err)
 		}
 	}
 	if changed != 5 {

@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -99,7 +100,7 @@ func (p *Picture) remark(i *clusterview.Instance, to states.MinorVersion) string
 }
 
 func (p *Picture) dns() string {
-	if err := p.DNSRight(); err != nil {
+	if err := cmp.Or(p.DNSRight(), p.HTTPRecordRight()); err != nil {
 		return err.Error()
 	}
 	return "correct: " + strings.Join(p.DNS.A, " ")
