@@ -14,7 +14,7 @@ const redacted = "[redacted]"
 // safeFields are the fields of etcd's log whose text is sent. Others contain requests, with their
 // keys (etcdserver/txn/util.go warnOfExpensiveGenericRequest), and a new release can add more.
 var safeFields = []string{
-	"level", "time", "component", "message", "caller", "logger", "error", "detail", "reason",
+	"level", "time", "component", "message", "caller", "logger", "error", "reason",
 	"took", "duration", "expected-duration", "exceeded-duration", "heartbeat-interval", "timeout", "size",
 	"cluster-id", "local-member-id", "remote-peer-id", "added-peer-id", "removed-remote-peer-id", "remote-addr",
 	"etcd-version", "cluster-version", "alarm",

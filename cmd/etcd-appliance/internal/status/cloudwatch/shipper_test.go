@@ -79,10 +79,11 @@ func TestShipper_SendsNoUserData(t *testing.T) {
 	log.Warn().Err(fmt.Errorf("kept: the key %q differs", `a"SECRET`)).Send()
 	log.Warn().Strs("commands", []string{`kept "a" and "SECRET …`}).Send()
 	log.Warn().Msg(`Post "https://user:SECRET@proxy": kept`)
+	etcd.Info().Str("detail", "{range_begin:/SECRET; range_end:; response_count:1; }").Msg("trace[1] range, kept")
 	etcd.Debug().Msg("SECRET")
 	mustSend(t, s)
 	_, streams := cloud.LogGroup("eu-central-1", "g")
-	if sent := strings.Join(streams["starting"], "\n"); strings.Contains(sent, "SECRET") || strings.Count(sent, "kept") != 6 {
+	if sent := strings.Join(streams["starting"], "\n"); strings.Contains(sent, "SECRET") || strings.Count(sent, "kept") != 7 {
 		t.Error(sent)
 	}
 }
