@@ -143,7 +143,7 @@ func (r *reverter) whySkipped(ctx context.Context, leases *archive.LiveLeases, d
 	return "", nil
 }
 
-// isLock reports whether a key is named after its lease, as those of etcd's locks and elections are
+// isLock reports whether a key is named after its lease, like the keys of etcd's locks and elections
 // (client/v3/concurrency). A released lock would come back with an owner that never releases it.
 func isLock(kv *mvccpb.KeyValue) bool {
 	return kv.GetLease() != 0 && bytes.HasSuffix(kv.GetKey(), fmt.Appendf(nil, "/%x", kv.GetLease()))

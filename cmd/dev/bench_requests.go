@@ -23,7 +23,7 @@ type requestShape struct {
 	name      string
 	workers   int
 	valueSize int
-	watches   int // of all the application's keys, each on its own stream
+	watches   int // the number of watches of all the application's keys, each on its own stream
 	connect   connector
 }
 
@@ -162,11 +162,11 @@ type shapeLoad struct {
 	*benchCluster
 	shape     requestShape
 	endpoints []string
-	pids      []int // of the servers and the daemons
+	pids      []int // the process IDs of the servers and the daemons
 	senders   []sender
-	events    *atomic.Int64   // received by the watches
-	took      []time.Duration // each request
-	cleanup   sync.WaitGroup  // of the connections and programs, after the end of their context
+	events    *atomic.Int64   // the number of events that the watches have received
+	took      []time.Duration // the duration of each request
+	cleanup   sync.WaitGroup  // the goroutines that end connections and programs when the context ends
 
 	processor, lastLap time.Duration
 }

@@ -21,7 +21,7 @@ var services = []struct {
 
 const ssl = "-ssl"
 
-// httpService has the ports for HTTP clients. A cluster without such a port does not publish it.
+// httpService is the SRV service for HTTP clients. A cluster without an HTTP port has no such record.
 const httpService = "_etcd-client-ssl-http"
 
 // DNS has the published records of a cluster.

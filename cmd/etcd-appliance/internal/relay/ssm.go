@@ -44,7 +44,7 @@ func commandLine(script string) string {
 	return `sh -c "$(echo ` + base64.StdEncoding.EncodeToString(compress([]byte(script))) + ` | base64 -d | gzip -d)"`
 }
 
-// ErrSilent means that an instance has not responded to Systems Manager, so nobody can log in either.
+// ErrSilent means that an instance has not responded to Systems Manager, so a login would fail too.
 var ErrSilent = errors.New("its SSM Agent does not respond")
 
 // silence is the end of a wait for an instance. Its text leaves out how the context has ended.

@@ -124,7 +124,7 @@ func Current(ctx context.Context, c *command.Call) (none archive.Target, err err
 	}
 	now, err := cluster.Ask(ctx, c.Cluster, c.PositionQuery())
 	if err != nil {
-		c.Note("warning: cannot tell whether the archive has the last writes: %v", err)
+		c.Note("warning: it is unknown whether the archive has the last writes: %v", err)
 		c.Note("if the cluster has no quorum, --from-disk saves the data of a surviving member")
 		return none, nil
 	}
