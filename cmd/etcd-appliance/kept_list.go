@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/command"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 )
 
 // listedData is an element of kept list --json.
@@ -77,38 +77,49 @@ that.`,
 	})
 }
 
-// onEachInstance runs the same command on the instances of a stack. Only they have the data of a replaced cluster.
-func onEachInstance(ctx context.Context, c *command.Call, each func(id string, send func(io.Writer) error)) {
+// response is what a command has printed on an instance.
+type response struct {
+	instance string
+	out      bytes.Buffer
+	err      error
+}
+
+// onEachInstance runs the same command on the instances of a stack. Only they have the data of a
+// replaced cluster. It queries all together, because each dead host takes half a minute.
+func onEachInstance(ctx context.Context, c *command.Call) []*response {
 	if c.Stack == nil {
-		return
+		return nil
 	}
 	c.NotHere = errors.New("this reads an instance's disk")
-	for _, id := range c.Stack.Instances() {
-		each(id, func(out io.Writer) error { return c.Send(ctx, out, c.Line(), id) })
-	}
+	line, instances := c.Line(), c.Stack.Instances()
+	all := make([]*response, len(instances))
+	clusterview.Parallel(len(all), func(i int) {
+		r := &response{instance: instances[i]}
+		r.err, all[i] = c.Send(ctx, &r.out, line, r.instance), r
+	})
+	return all
 }
 
 func listOnInstances(ctx context.Context, c *command.Call) {
-	onEachInstance(ctx, c, func(id string, send func(io.Writer) error) {
-		c.Say("\nOn " + id + ":")
-		if err := send(c.Out); err != nil {
-			c.Say("Unknown: " + cli.Escaped(strings.ReplaceAll(err.Error(), "\n", ": ")))
+	for _, r := range onEachInstance(ctx, c) {
+		fmt.Fprintf(c.Out, "\nOn %s:\n%s", r.instance, &r.out)
+		if r.err != nil {
+			c.Say("Unknown: " + cli.Escaped(strings.ReplaceAll(r.err.Error(), "\n", ": ")))
 		}
-	})
+	}
 }
 
 func keptOnInstances(ctx context.Context, c *command.Call) (all []listedData, unknown error) {
-	onEachInstance(ctx, c, func(id string, send func(io.Writer) error) {
-		var out bytes.Buffer
+	for _, r := range onEachInstance(ctx, c) {
 		var list []listedData
-		if err := cmp.Or(send(&out), json.Unmarshal(out.Bytes(), &list)); err != nil {
-			unknown = errors.Join(unknown, fmt.Errorf("list the data of %s: %s", id, err.Error()))
+		if err := cmp.Or(r.err, json.Unmarshal(r.out.Bytes(), &list)); err != nil {
+			unknown = errors.Join(unknown, fmt.Errorf("list the data of %s: %s", r.instance, err.Error()))
 		}
 		for _, item := range list {
-			if item.Instance = id; item.Where != "archive" {
+			if item.Instance = r.instance; item.Where != "archive" {
 				all = append(all, item)
 			}
 		}
-	})
+	}
 	return all, unknown
 }

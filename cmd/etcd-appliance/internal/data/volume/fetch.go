@@ -16,10 +16,13 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
+	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
 )
 
 //go:embed mount.sh
 var mountScript string
+
+var errInterrupted = errors.New("interrupted: no volume is left attached")
 
 // Host is a running instance of the cluster.
 type Host struct{ ID, Zone string }
@@ -51,6 +54,9 @@ func (f *Fetch) Run(ctx context.Context, name string) error {
 	if err := f.ReturnBorrowed(ctx); err != nil || s.isComplete() {
 		return err
 	}
+	if f, err = f.withoutSilentHosts(ctx); err != nil {
+		return err
+	}
 	disks, problems, err := f.disksOf(ctx, s)
 	if err != nil {
 		return err
@@ -68,7 +74,7 @@ func (f *Fetch) Run(ctx context.Context, name string) error {
 			return cli.WithHint(errors.Join(unread, unreturned), "run the command again, which first returns "+d.ID)
 		}
 		if ctx.Err() != nil {
-			return errors.New("interrupted: no volume is left attached")
+			return errInterrupted
 		}
 		if unread != nil {
 			problems = append(problems, unread)
@@ -83,7 +89,7 @@ func (f *Fetch) Run(ctx context.Context, name string) error {
 func (f *Fetch) conclude(s *source, problems []error) error {
 	switch {
 	case len(s.copies) == 0:
-		err := errors.Join(append([]error{fmt.Errorf("no data of %s was found", s.name)}, problems...)...)
+		err := errors.Join(append([]error{fmt.Errorf("no data of %s could be read", s.name)}, problems...)...)
 		return cli.WithHint(err, cmp.Or(cli.HintOf(err), "etcd-appliance kept list shows the volumes that members have recorded; "+
 			"for any other one, name its ID, which aws ec2 list-volumes-in-recycle-bin shows"))
 	case !s.isComplete():
@@ -180,18 +186,30 @@ func (f *Fetch) hostFor(d *disk) Host {
 	return f.Hosts[max(0, slices.IndexFunc(f.Hosts, func(h Host) bool { return h.Zone == d.Zone }))]
 }
 
-// respondingHostFor skips an instance that runs no script. EC2 lists a dead host as running, and a
-// volume can stay attaching to such a host for hours.
-func (f *Fetch) respondingHostFor(ctx context.Context, d *disk) (Host, error) {
-	for {
-		host := f.hostFor(d)
-		err := f.RunScript(ctx, host.ID, mountScript, []string{"-", effects.BorrowedDevice, "version"})
-		if err == nil || len(f.Hosts) == 1 || ctx.Err() != nil {
-			return host, err
-		}
-		f.Note("warning: %s cannot read a volume: %v", host.ID, err)
-		f.Hosts = slices.DeleteFunc(f.Hosts, func(h Host) bool { return h == host })
+// withoutSilentHosts returns a copy that has only the instances that run a script. EC2 lists a dead
+// host as running, and a volume can stay attaching to such a host for hours. All hosts are probed
+// together, because each dead host takes half a minute.
+func (f *Fetch) withoutSilentHosts(ctx context.Context) (*Fetch, error) {
+	failures := make([]error, len(f.Hosts))
+	clusterview.Parallel(len(f.Hosts), func(i int) {
+		failures[i] = f.RunScript(ctx, f.Hosts[i].ID, mountScript, []string{"-", effects.BorrowedDevice, "version"})
+	})
+	if ctx.Err() != nil {
+		return nil, errInterrupted
 	}
+	next := *f
+	next.Hosts = nil
+	for i, host := range f.Hosts {
+		if failures[i] == nil {
+			next.Hosts = append(next.Hosts, host)
+		} else {
+			f.Note("warning: %s cannot read a volume: %v", host.ID, failures[i])
+		}
+	}
+	if len(next.Hosts) == 0 {
+		return nil, cli.WithHint(errors.New("no instance can read a volume"), "run the command again when etcd-appliance status shows a healthy member")
+	}
+	return &next, nil
 }
 
 // copy has the data of a cluster copied from a volume, and returns the volume.
@@ -199,10 +217,7 @@ func (f *Fetch) copy(ctx context.Context, d *disk, clusterID uint64) (unread, un
 	if d.IsHeld() {
 		return f.copyOwn(ctx, d, clusterID), nil
 	}
-	host, err := f.respondingHostFor(ctx, d)
-	if err != nil {
-		return fmt.Errorf("read %s: %w", d.ID, err), nil
-	}
+	host := f.hostFor(d)
 	if host.Zone == d.Zone {
 		f.Note("reading %s on %s", d.ID, host.ID)
 	} else {

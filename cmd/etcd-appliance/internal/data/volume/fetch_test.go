@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -261,6 +262,41 @@ func TestFetch_AttachesNothingToDeadHost(t *testing.T) {
 	must(t, a.Run(t.Context(), v.ID))
 	a.opens(v.ID, a.voters[0])
 	a.isTidy(a.voters[0])
+}
+
+func TestFetch_WaitsForAllDeadHostsTogether(t *testing.T) {
+	a := newAccount(t, 3)
+	var waiting sync.WaitGroup
+	waiting.Add(len(a.voters)) // a second request to a host panics
+	together, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	go func() { waiting.Wait(); cancel() }()
+	a.Hosts = append(a.Hosts, Host{ID: "i-new"})
+	a.RunScript = func(_ context.Context, instance, _ string, _ []string) error {
+		if instance == "i-new" {
+			return nil
+		}
+		waiting.Done()
+		<-together.Done()
+		return errors.New("its SSM Agent does not respond")
+	}
+	err := a.Run(t.Context(), lostName)
+	if !errors.Is(together.Err(), context.Canceled) {
+		t.Error("the dead hosts were asked one at a time")
+	}
+	if err == nil || strings.Count(err.Error(), "is still attached") != len(a.voters) {
+		t.Errorf("err = %v, want each volume", err)
+	}
+}
+
+func TestFetch_NeedsRespondingHost(t *testing.T) {
+	a := newAccount(t, 1)
+	a.terminate(a.voters...)
+	a.dead = a.Hosts[0].ID
+	if err := a.Run(t.Context(), lostName); err == nil || !strings.Contains(err.Error(), "no instance can read a volume") {
+		t.Errorf("err = %v", err)
+	}
+	a.isTidy(a.voters...)
 }
 
 func TestFetch_ReturnsVolumeAfterInterruptionOrKill(t *testing.T) {
