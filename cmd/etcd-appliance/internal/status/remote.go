@@ -86,9 +86,9 @@ func (v *Survey) judgeOutdated(last *Status) {
 		v.Problems, v.Verdict.Report = append(v.Problems, report.String()), report.Code
 		v.Verdict.Cause += " " + sentence(report.Text)
 	}
+	// The remedy for one silent daemon is left out: it ends in a replacement, which needs a quorum.
 	for _, instance := range v.silentMembers() {
 		report := states.Silence(instance)
-		v.Problems = append(v.Problems, report.String())
-		v.Verdict.Report, v.Verdict.Remedy = report.Code, v.remedyOf(report)
+		v.Problems, v.Verdict.Report = append(v.Problems, report.String()), report.Code
 	}
 }

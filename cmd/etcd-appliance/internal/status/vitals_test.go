@@ -68,6 +68,14 @@ func TestRemote_TrustsOnlyCurrentStatusOfRunningInstances(t *testing.T) {
 	}
 }
 
+func TestRemote_AdvisesNoReplacementIfAllAreSilent(t *testing.T) {
+	now := noon.Add(91 * time.Second)
+	v := Remote([]Status{statusOf(leading(), states.LeadingHousekeeping)}, running("i-a i-b i-c"), now)
+	if screen := v.Screen(now); strings.Contains(screen, "etcd-appliance replace") || !strings.Contains(screen, "#daemon_silent") {
+		t.Error(screen)
+	}
+}
+
 func TestRemote_PrefersMemberAndLastLeadersArchive(t *testing.T) {
 	survivor := following()
 	survivor.Cluster.Known, survivor.Cluster.Local.Leader = states.No, 0
