@@ -242,7 +242,7 @@ func (r *recovery) verify(ctx context.Context) error {
 	if err := r.await(ctx, r.isFormed); err != nil {
 		return err
 	}
-	r.Person.Say("The new cluster is serving. The other instances are joining.")
+	r.Person.Say("The new cluster is serving. Other instances join as soon as they can.")
 	r.Person.Say(watchStatus)
 	return nil
 }

@@ -255,7 +255,7 @@ func (r *restoration) verify(ctx context.Context, p *Plan) (Outcome, error) {
 	if err := r.await(ctx, r.isFormed); err != nil {
 		return outcome, err
 	}
-	r.Person.Say("The cluster is restored. The other instances are joining.")
+	r.Person.Say("The cluster is restored. Other instances join as soon as they can.")
 	r.Person.Say(watchStatus)
 	r.sayHowToUndo(p)
 	return outcome, nil
