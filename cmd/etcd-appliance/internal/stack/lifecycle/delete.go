@@ -172,7 +172,7 @@ func (d *deletion) describePlan() {
 		}
 		return
 	}
-	d.Show("Deletes", "the cluster's DNS records, logs and uploaded releases")
+	d.Show("Deletes", "the cluster's DNS records, logs and uploaded releases, and the releases' bucket if it is then empty")
 	d.showRetained(func(resource string) string {
 		if d.left.owns(resource) {
 			d.Does(plan.Remove, "resource", resource)
