@@ -22,6 +22,11 @@ func (e *Etcd) Size(ctx context.Context, endpoint string, ranges []grants.Permis
 	}
 	keys := etcdclient.New(config)
 	defer keys.Close()
+	return SizeOf(ctx, keys, ranges)
+}
+
+// SizeOf returns the size of the keys and values in ranges that do not overlap.
+func SizeOf(ctx context.Context, keys *etcdclient.Client, ranges []grants.Permission) (size int64, err error) {
 	for _, r := range ranges {
 		err := keys.RangeBetween(ctx, string(r.Key), r.Limit(), 0, func(kv *mvccpb.KeyValue) bool {
 			size += sizeOf(kv)

@@ -147,6 +147,7 @@ func (s *shared) stopsAtLimit(a *application) {
 		s.t.Fatalf("the leak ends with %v", err)
 	}
 	a.wantAccess("/leaky/key", "read")
+	s.operate(cli.ExitFailure, `Stops +its writes and its leases now, because it has [\d.]+ MiB`, "admit", "leaky", "--max-size=16KiB")
 	s.shows("leaky has exceeded its size limit", "status")
 	s.shows(`(?s)leaky .* of 1 MiB +0 .*shop .* [1-9]\d* \(.*leaky has exceeded`, "apps")
 	s.operate(cli.ExitOK, "", "etcdctl", "--yes", "del", "--prefix", "/leaky/")

@@ -199,7 +199,11 @@ func (w *Wish) addAdmissions(ctx context.Context, c *change, to *Comparison) err
 			return nil
 		}
 		plan := r.preview(r.fill)
-		if g := r.describe(plan); plan.ChangesAccess() || a.WritesFiles(&g) {
+		g, err := r.describe(ctx, plan)
+		if err != nil {
+			return err
+		}
+		if plan.ChangesAccess() || a.WritesFiles(&g) {
 			to.Admissions = append(to.Admissions, Admitted{a.User, g})
 			c.repaired = plan.After
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/authority"
+	"github.com/etcd-appliance/etcd-appliance/effects/etcdv3"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -41,6 +43,8 @@ type Grants struct {
 	IsNew      bool // the user does not exist yet
 	HadRoles   []string
 	HadMaxSize int64
+	// StoppedAt is the size of the application's keys, if a new limit is below that size.
+	StoppedAt int64
 	// HadLife and Life are the validity of the certificates of its IAM roles; 0 without a role.
 	HadLife, Life time.Duration
 	LosesPassword bool
@@ -75,7 +79,11 @@ func (a *Application) Query(c *cluster.Cluster) relay.Query[Grants] {
 		if err != nil {
 			return Grants{}, err
 		}
-		state, g := r.repaired, r.describe(r.preview(r.fill))
+		state := r.repaired
+		g, err := r.describe(ctx, r.preview(r.fill))
+		if err != nil {
+			return g, err
+		}
 		if ca, err := authority.Read(etcd.Config.TLS.Clients.CA); err == nil && etcd.Config.HasAuthority() {
 			g.CA = ca.Raw
 		}
@@ -87,7 +95,7 @@ func (a *Application) Query(c *cluster.Cluster) relay.Query[Grants] {
 }
 
 // describe returns what a plan changes for the application.
-func (r *admitting) describe(plan *grants.Plan) Grants {
+func (r *admitting) describe(ctx context.Context, plan *grants.Plan) (Grants, error) {
 	state, after := r.repaired, plan.After.Application(r.User)
 	g := Grants{
 		IsEnforced: state.IsEnforced, User: after.User, Wanted: after.Permissions, Lost: grants.Beyond(r.before.Permissions, after.Permissions),
@@ -97,7 +105,17 @@ func (r *admitting) describe(plan *grants.Plan) Grants {
 		Overlaps: state.Overlaps(r.User, r.permissions()), IsUnchanged: plan.IsEmpty(),
 	}
 	g.Removal.HasPassword = r.hasPassword == states.Yes && !g.SetsPassword && !g.LosesPassword
-	return g
+	if isTighter := after.MaxSize > 0 && (g.HadMaxSize == 0 || after.MaxSize < g.HadMaxSize); !isTighter {
+		return g, nil
+	}
+	size, err := etcdv3.SizeOf(ctx, r.etcd.KeyspaceAt(r.etcd.Endpoints...), after.Writable())
+	if err != nil {
+		return g, fmt.Errorf("measure the keys of %s: %w", r.User, err)
+	}
+	if size > after.MaxSize {
+		g.StoppedAt = size
+	}
+	return g, nil
 }
 
 // findLockedOut adds the clients that authentication would lock out.
@@ -240,7 +258,8 @@ func describeKeys(u *enforcedUser) string {
 
 // NeedsConfirmation reports whether the grant takes access away, or reaches another application's keys.
 func (g *Grants) NeedsConfirmation() bool {
-	return len(g.Lost)+len(g.Overlaps)+len(g.Removal.IAMRoles) > 0 || g.Removal.Disconnects || (g.SetsPassword && !g.IsNew) || g.LosesPassword
+	return len(g.Lost)+len(g.Overlaps)+len(g.Removal.IAMRoles) > 0 || g.Removal.Disconnects || (g.SetsPassword && !g.IsNew) || g.LosesPassword ||
+		g.StoppedAt > 0
 }
 
 // ShowPlan shows what [Application.Admit] changes for the application itself.
@@ -271,6 +290,9 @@ func (a *Application) ShowPlan(t *ui.Terminal, g *Grants) {
 		t.Show("Lifts", "the limit of its size")
 	default:
 		t.Show("Limits", "the size of its keys to %s, and stops its writes while it has more", describeSize(*a.MaxSize))
+	}
+	if g.StoppedAt > 0 {
+		t.Show("Stops", "its writes and its leases now, because it has %s", describeSize(g.StoppedAt))
 	}
 	if g.SetsPassword && g.IsNew {
 		t.Show("Sets", "a password for %s", g.User)

@@ -72,9 +72,9 @@ func (e *Etcd) Certificates() *effects.Issued {
 	return &effects.Issued{Etcd: e, Endpoints: e.Endpoints}
 }
 
-// KeyspaceAt returns the keys of one member.
-func (e *Etcd) KeyspaceAt(url string) *etcdclient.Client {
-	return e.cluster.openKeyspace(etcdclient.Config{Endpoints: []string{url}, TLS: e.TLS})
+// KeyspaceAt returns the keys of one of these members.
+func (e *Etcd) KeyspaceAt(urls ...string) *etcdclient.Client {
+	return e.cluster.openKeyspace(etcdclient.Config{Endpoints: urls, TLS: e.TLS})
 }
 
 func (c *Cluster) openKeyspace(to etcdclient.Config) *etcdclient.Client {
