@@ -45,6 +45,9 @@ type Options struct {
 	// that caused them and must not call the Cloud: schedule, then return.
 	OnRunning   func(Instance)
 	OnTerminate func(Instance)
+	// IsOn reports whether the machine of an instance has not ended yet. An instance is neither
+	// terminated nor stopped before that. Nil if the processes end within ShutdownDelay.
+	IsOn func(instanceID string) bool
 	// Disks can give volumes their data; nil if they have none.
 	Disks Disks
 	// Fault is called before each call; the zero Fault is none. It can change the

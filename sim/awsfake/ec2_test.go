@@ -130,3 +130,16 @@ func TestMetadata(t *testing.T) {
 		expect(t, path, found, want != "")
 	}
 }
+
+func TestEC2_InstanceShutsDownUntilItsMachineIsOff(t *testing.T) {
+	isOn := true
+	w := newWorld(t, 1, func(o *awsfake.Options) { o.IsOn = func(string) bool { return isOn } })
+	w.sleep(2 * time.Minute)
+	_, err := w.EC2("test").TerminateInstances(ctx, &ec2.TerminateInstancesInput{InstanceIds: []string{w.Instances()[0].ID}})
+	must(t, err)
+	w.sleep(80 * time.Second)
+	expect(t, "state", w.Instances()[0].State, awsfake.ShuttingDown)
+	isOn = false
+	w.sleep(time.Second)
+	expect(t, "state", w.Instances()[0].State, awsfake.Terminated)
+}

@@ -57,6 +57,8 @@ type Cloud struct {
 
 	denied, called sync.Map // sets of [pair]: by group, and by caller
 
+	launched sync.Map // the instances between Launch and the end of Kill
+
 	rebootsMu sync.Mutex     // not mu, because requests are counted under the server's lock
 	reboots   map[string]int // by instance
 
@@ -86,7 +88,7 @@ func Start(o Options) (*Cloud, error) {
 	c.Server, err = localcloud.New(localcloud.Options{
 		Listen: apiAddress + ":80", DNS: dnsAddress + ":53", Latency: true, Launcher: c, Warn: o.Warn,
 		Network: &localcloud.Network{Metadata: metadataAddress + ":80", Hosts: map[string]string{".amazonaws.com": apiAddress, archiveHost: apiAddress}},
-		Cloud:   awsfake.Options{LaunchDelay: time.Second, ShutdownDelay: 20 * time.Second, Fault: c.authorize, Disks: c.disks},
+		Cloud:   awsfake.Options{LaunchDelay: time.Second, ShutdownDelay: 20 * time.Second, IsOn: c.isOn, Fault: c.authorize, Disks: c.disks},
 	})
 	if err != nil {
 		return nil, err
@@ -217,6 +219,7 @@ func (c *Cloud) BuildImage(group, script string) error {
 
 // Launch boots the machine of an instance, and creates it first if it is new.
 func (c *Cloud) Launch(i localcloud.Instance) error {
+	c.launched.Store(i.ID, true)
 	m := c.Machine(i.ID)
 	if m == nil {
 		c.mu.Lock()
@@ -267,6 +270,7 @@ func (c *Cloud) RunScript(ctx context.Context, instance, script string, stdout, 
 // Kill shuts down the machine of an instance, and removes it if the instance is terminated. Its
 // data volume stays for as long as EC2 has that.
 func (c *Cloud) Kill(i localcloud.Instance) {
+	defer c.launched.Delete(i.ID)
 	m := c.Machine(i.ID)
 	if m == nil {
 		return
@@ -281,6 +285,12 @@ func (c *Cloud) Kill(i localcloud.Instance) {
 	if err := errors.Join(c.disks.keep(m), m.remove()); err != nil {
 		c.options.Warn(fmt.Errorf("remove machine %s: %w", i.ID, err))
 	}
+}
+
+// isOn keeps EC2 from reporting a termination while the machine runs, which a busy host can prolong.
+func (c *Cloud) isOn(id string) bool {
+	_, isOn := c.launched.Load(id)
+	return isOn
 }
 
 // watchFirewalls keeps the firewalls of all machines in sync with their security groups.
