@@ -10,27 +10,15 @@ import (
 // that has restored it begins before its server does, so that the result is known when clients
 // arrive. The claim keeps the restore until a leader has the result, so no crash skips the check.
 func (t *turn) checkLosses(v *verdict) {
-	r := &t.Claim.Record
-	isRestorer := t.Disk.Restored && t.Disk.Token == r.Token
 	leads := t.State == LeadingHousekeeping && t.claimIsOurs()
-	if (!isRestorer && !leads) || t.hasCheckedLosses() {
+	if (!t.isRestorer() && !leads) || t.hasCheckedLosses() {
 		return
 	}
-	if isRestorer && t.Archive.Restoring != "" { // the proof needs the revision, which is known only at the end
+	if t.isRestorer() && t.Archive.Restoring != "" { // the proof needs the revision, which is known only at the end
 		return
 	}
-	c := CheckLosses{Cluster: r.Cluster(t.PeerTLS, t.PeerPort), Replaced: last(r.Replaced, r.continued())}
-	if a := &t.Archive; isRestorer {
-		c.Revision = a.Restored
-		if a.HasOwnLog {
-			c.Survivor = t.Self.ID
-		}
-		if a.Unclaimed != 0 {
-			c.Replaced = []uint64{a.Unclaimed}
-		}
-	}
-	switch check := &t.Aside.LossCheck; {
-	case check.Cluster != c.Cluster:
+	switch c, check := t.dueLossCheck(), &t.Aside.LossCheck; {
+	case !check.Covers(&c):
 		v.commands = append(v.commands, c)
 	case leads && (check.Error != "" || t.Now.Sub(check.Started) > 2*medium):
 		text := "writes from before the restore may be missing, and the archive is not checked yet: "

@@ -1,6 +1,7 @@
 package states
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -27,10 +28,17 @@ type Loss struct {
 
 // LossCheck is the progress of the last [CheckLosses].
 type LossCheck struct {
-	Cluster uint64    // the successor; 0 if there was no check
-	Started time.Time // the first attempt
-	Done    bool      // the notices are stored, and [Aside.Losses] has them
-	Error   string    // why the last attempt failed
+	Cluster  uint64    // the successor; 0 if there was no check
+	Replaced []uint64  // the clusters that are checked
+	Started  time.Time // the first attempt
+	Done     bool      // the notices are stored, and [Aside.Losses] has them
+	Error    string    // why the last attempt failed
+}
+
+// Covers reports whether the check makes a command needless.
+func (l *LossCheck) Covers(c *CheckLosses) bool {
+	isUnchecked := func(cluster uint64) bool { return !slices.Contains(l.Replaced, cluster) }
+	return l.Cluster == c.Cluster && !slices.ContainsFunc(c.Replaced, isUnchecked)
 }
 
 // AsideData is one directory in set-aside/ or kept/.

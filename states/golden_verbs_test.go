@@ -363,7 +363,7 @@ func (d *goldenCase) losses(rest string) (err error) {
 	state, problem, _ := strings.Cut(rest, ": ")
 	state, length, hasLoss := strings.Cut(state, " ")
 	a := &d.o.Aside
-	a.LossCheck = LossCheck{Cluster: d.o.Claim.Record.ClusterID, Started: d.o.Now, Done: state == "checked", Error: problem}
+	a.LossCheck = LossCheck{Cluster: d.o.Claim.Record.ClusterID, Replaced: d.o.Claim.Record.Replaced, Started: d.o.Now, Done: state == "checked", Error: problem}
 	a.Losses = nil
 	if hasLoss {
 		var window time.Duration

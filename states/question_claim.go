@@ -107,13 +107,37 @@ func (t *turn) restoredFrom() Restore {
 	return from
 }
 
+// isRestorer reports whether this instance has restored the data of the claim's cluster.
+func (t *turn) isRestorer() bool { return t.Disk.Restored && t.Disk.Token == t.Claim.Record.Token }
+
+// dueLossCheck returns the check for the restore in the claim. An old claim does not know the
+// cluster that the data comes from. The restoring daemon knows that cluster until it restarts, and
+// the history knows it once the server runs.
+func (t *turn) dueLossCheck() CheckLosses {
+	r, a := &t.Claim.Record, &t.Archive
+	c := CheckLosses{Cluster: r.Cluster(t.PeerTLS, t.PeerPort), Replaced: last(r.Replaced, r.continued())}
+	if source := t.restoredFrom().Cluster; t.claimIsOurs() && source != r.Restore.Cluster {
+		c.Replaced = []uint64{source}
+	}
+	if t.isRestorer() {
+		c.Revision = a.Restored
+		if a.HasOwnLog {
+			c.Survivor = t.Self.ID
+		}
+		if a.Unclaimed != 0 {
+			c.Replaced = []uint64{a.Unclaimed}
+		}
+	}
+	return c
+}
+
 // hasCheckedLosses reports whether nothing is left to check for the restore in the claim.
 func (t *turn) hasCheckedLosses() bool {
-	r, check := &t.Claim.Record, &t.Aside.LossCheck
-	if !t.Archive.Configured || r.continued() == 0 {
+	if !t.Archive.Configured || t.Claim.Record.continued() == 0 {
 		return true
 	}
-	return check.Done && check.Cluster == r.Cluster(t.PeerTLS, t.PeerPort)
+	check := &t.Aside.LossCheck
+	return check.Done && check.Covers(new(t.dueLossCheck()))
 }
 
 // restoresAfterLoss reports whether a new cluster after a total loss starts with data from the

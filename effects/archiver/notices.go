@@ -25,12 +25,12 @@ func (r *Reviewer) NoteEarlier(c states.NoteEarlierData) {
 func (r *Reviewer) CheckLosses(c states.CheckLosses) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.check.Cluster == c.Cluster {
+	if r.facts.LossCheck.Covers(&c) {
 		return
 	}
 	now := r.ports.Clock.Now()
 	r.check, r.readAt = c, time.Time{}
-	r.facts.LossCheck = states.LossCheck{Cluster: c.Cluster, Started: now}
+	r.facts.LossCheck = states.LossCheck{Cluster: c.Cluster, Replaced: c.Replaced, Started: now}
 	r.pollNotices(now, false)
 }
 
@@ -65,7 +65,7 @@ func (r *Reviewer) deliver(read *noticeRead) {
 		r.facts.Archived, r.facts.Losses = read.names, read.losses
 	}
 	check := &r.facts.LossCheck
-	if read.check.Cluster != 0 && read.check.Cluster == check.Cluster {
+	if read.check.Cluster != 0 && read.check.Cluster == check.Cluster && slices.Equal(read.check.Replaced, check.Replaced) {
 		check.Done, check.Error = read.err == nil, ""
 		if read.err != nil {
 			check.Error = read.err.Error()
