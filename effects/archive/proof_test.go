@@ -295,6 +295,7 @@ func TestWriter_NewLeaderNeedsMoreThanAnOlderSnapshot(t *testing.T) {
 			b.etcd.put("2", "other")
 		}
 		a.revoke(7, "other")
+		a.etcd.compacted = a.etcd.revision()
 		b.write(5, 0)
 		a.store.fails(func(name string) (before, after error) {
 			if strings.HasSuffix(name, ".db.zst") {
@@ -302,7 +303,7 @@ func TestWriter_NewLeaderNeedsMoreThanAnOlderSnapshot(t *testing.T) {
 			}
 			return before, nil
 		})
-		old, _ := a.archived(exclusive, func(c *Config) { c.MaxBehind = 1 })
+		old, _ := a.archived(exclusive)
 		a.store.fails(nil)
 		if folder, log := b.archived(exclusive); folder != old+"-002" {
 			t.Errorf("it continues in %s: %s", folder, log)
