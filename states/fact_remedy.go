@@ -69,7 +69,7 @@ var instructions = map[Action]string{
 	SaveData:      "Stop the termination if you can. Otherwise copy the instance's data directory to another machine.",
 	AcceptGap:     "Fix what has delayed the archive, and then run `etcd-appliance archive accept`.",
 	ReviewKept:    "Run `etcd-appliance kept list`, compare each entry with `kept diff`, write it back with `kept restore`, and then `kept delete` it.",
-	BringBack:     "Run the commands in the report. To do without those writes, give its name to `etcd-appliance kept delete`.",
+	BringBack:     "Run the commands in the report. If the volumes are not free yet, wait until `etcd-appliance kept list` shows that they are. To do without those writes, give the name in the report to `etcd-appliance kept delete`.",
 	Release:       "Correct the error that the report names. To let the instance terminate anyway, run `etcd-appliance replace INSTANCE --force`.",
 	ReviewOld:     "Copy the writes that you need from the old machines, and then run `etcd-appliance migrate finish`.",
 	Unlock:        "If the owner of the lock cannot continue, run `etcd-appliance unlock`.",

@@ -155,6 +155,9 @@ func (s *session) addAbandoned(ctx context.Context, p *Plan) {
 		}
 	}
 	p.add("Can lose", "all their writes %s. If they are only cut off, two clusters serve until they stop", since)
+	if s.Archive != nil {
+		p.add("Afterwards", "status shows how to bring such writes back from the volumes that can still be read")
+	}
 }
 
 // stillSilent returns the members whose peer ports neither respond nor refuse connections.

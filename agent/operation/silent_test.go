@@ -113,6 +113,8 @@ func TestRecover_TakesOnlyAReadableArchiveForIdle(t *testing.T) {
 	}
 	if d, err := abandon(time.Hour); err != nil || len(d.tokens) != 1 {
 		t.Errorf("without a new mark: error %v and %d new clusters, want one cluster", err, len(d.tokens))
+	} else if !strings.Contains(d.plan.Text, "how to bring such writes back") {
+		t.Errorf("the plan does not name the volumes:\n%s", d.plan.Text)
 	}
 	if d, err := abandon(10 * time.Second); !errors.Is(err, errDown) || len(d.tokens) > 0 {
 		t.Errorf("S3 fails after a recent mark: error %v and %d new clusters, want a refusal", err, len(d.tokens))
