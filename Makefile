@@ -261,18 +261,23 @@ machines: $(IAM) $(WALKER) .cache/machines/base .cache/released/$(PREVIOUS)/etcd
 
 # The tests that take the stack of create through its life.
 WALK := ^(TestWalk|TestManual|TestApplication|TestPipeline)$$
+# The tests in which hosts fail, or are terminated together.
+HOST_FAULTS := ^Test(.*Power.*|AllTerminated_.*|.*Majority_.*|.*Host.*)$$
 
 # MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and
 # STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.
-.PHONY: machine-test walk machine-rest
-machine-test: ## slow: boot machines that install the release as on EC2, and run walk and machine-rest on them
+.PHONY: machine-test walk machine-faults machine-rest
+machine-test: ## slow: boot machines that install the release as on EC2, and run the tests that TESTFLAGS selects
 walk: ## slow: take the stack of create through its life, on booted machines
-machine-rest: ## slow: run the other tests on booted machines, such as failures of machines
+machine-faults: ## slow: let the hosts of booted machines hang, die or be cut off
+machine-rest: ## slow: run the other tests on booted machines
 walk: SELECTED := -run '$(WALK)'
-machine-rest: SELECTED := -skip '$(WALK)'
-machine-test walk machine-rest: machines
+machine-faults: SELECTED := -run '$(HOST_FAULTS)'
+machine-rest: SELECTED := -skip '$(WALK)|$(HOST_FAULTS)'
+# On two cores, more than five clusters starve each other.
+machine-test walk machine-faults machine-rest: machines
 	$(call say,machines)
-	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 12 $(if $(filter keep,$(MACHINES)),-timeout 0) $(SELECTED) $(TESTFLAGS) ./sim/localcloud/machine
+	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 5 $(if $(filter keep,$(MACHINES)),-timeout 0) $(SELECTED) $(TESTFLAGS) ./sim/localcloud/machine
 
 .PHONY: playground
 playground: build machines $(ETCDCTL) ## keep the cloud of the machines up until Ctrl-C, to type commands by hand (as root)
@@ -305,7 +310,7 @@ tools: ## install the missing test tools on Debian (with root or sudo, and micro
 # hour on two cores.
 FAULT_PARTS   := 1 2 3 4
 VERIFY        := new-seeds walk e2e
-RELEASE_CHECK := test-go client-test machine-rest dist-test install-test \
+RELEASE_CHECK := test-go client-test machine-faults machine-rest dist-test install-test \
 	$(FAULT_PARTS:%=sim-faults-%) planted-bugs
 
 .PHONY: ci verify release-check parts

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
@@ -57,7 +56,7 @@ func TestMain(m *testing.M) {
 	os.Exit(status) // this ends all machines
 }
 
-// long starts a test that takes ten minutes. It runs beside all others, from the beginning.
+// long starts a test that takes minutes. It runs beside others, as far as -parallel allows.
 func long(t *testing.T) {
 	t.Helper()
 	if skipReason != "" {
@@ -82,17 +81,6 @@ func alone(t *testing.T) bool {
 		t.Fatal(err)
 	}
 	return false
-}
-
-var shortTest sync.Mutex
-
-// short starts a test that takes a few minutes. These run one at a time, because more than
-// three clusters would starve each other.
-func short(t *testing.T) {
-	t.Helper()
-	long(t)
-	shortTest.Lock()
-	t.Cleanup(shortTest.Unlock)
 }
 
 func check(err error) {

@@ -19,7 +19,7 @@ import (
 // TestRegions creates a stack with one instance in each of three regions. Only the rules of the daemons allow the members to reach port 2380
 // of each other.
 func TestRegions(t *testing.T) {
-	short(t)
+	long(t)
 	c := newCluster(map[string]string{"EtcdVersion": "3.6", "InstanceCount": "1", "ActiveRegions": strings.Join(machine.Regions, ","), "ArchiveBucket": "none", "Tls": "off"})
 	stacks := map[string]*stack.Stack{}
 	parameters := maps.Clone(c.parameters)

@@ -48,7 +48,7 @@ func reachesContainer(t *testing.T, c *cluster) {
 
 // TestRelay runs the commands that need the caller's AWS permissions to their end, without a route.
 func TestRelay(t *testing.T) {
-	short(t)
+	long(t)
 	runCases(t, map[string]string{
 		"Tls": "off", "EtcdVersion": "3.6", "Settings": "ETCD_APPLIANCE_DNS_PROPAGATION=0s;ETCD_APPLIANCE_DNS_TTL=2s;ETCD_APPLIANCE_UPGRADE_SOAK=2s",
 	}, testCase{"secure", encrypts}, testCase{"roll by replacement", rollsByReplacement}, testCase{"drill on its host", drillsOnHost})

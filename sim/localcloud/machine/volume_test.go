@@ -23,13 +23,13 @@ var volumeCases = []testCase{
 }
 
 func TestVolumeOfContainer(t *testing.T) {
-	short(t)
+	long(t)
 	runCases(t, map[string]string{"Source": image, "SourceSha256": "none"}, append(volumeCases,
 		testCase{"commands reach the container", reachesContainer}, testCase{"volume of a terminated member is read", readsTerminatedVolume})...)
 }
 
 func TestVolume(t *testing.T) {
-	short(t)
+	long(t)
 	runCases(t, nil, append(volumeCases, testCase{"volumes of a lost majority return", returnsVolumes}, testCase{"volume is missing", missesVolume})...)
 }
 

@@ -308,7 +308,7 @@ func keptToPolicies(t *testing.T, expected ...string) {
 // TestInterruptedWalk stops the walk in four ways, at four steps, in an account with another
 // cluster's resources.
 func TestInterruptedWalk(t *testing.T) {
-	short(t)
+	long(t)
 	for _, c := range []struct {
 		name, steps, at string
 		stop            func(*testing.T, *walker)
