@@ -23,7 +23,7 @@ type procID struct {
 const ticksPerSecond = 100
 
 // startTicks returns when a process started, and whether it has ended since: a zombie keeps its entry until its parent waits for it, but has no open
-// file and no lock any more.
+// file and no lock any more. The state is the main thread's, and the files stay open until the last thread has ended.
 func startTicks(pid int) (start uint64, ended bool, err error) {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -35,7 +35,8 @@ func startTicks(pid int) (start uint64, ended bool, err error) {
 		return 0, true, fmt.Errorf("/proc/%d/stat: unexpected format", pid)
 	}
 	start, err = strconv.ParseUint(string(fields[22-3]), 10, 64)
-	return start, fields[0][0] == 'Z' || fields[0][0] == 'X', err
+	state, threads := fields[0][0], string(fields[20-3])
+	return start, state == 'X' || (state == 'Z' && (threads == "1" || threads == "0")), err
 }
 
 // alive reports whether the process still runs.

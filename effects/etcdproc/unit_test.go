@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
@@ -380,6 +382,48 @@ func TestWaitEnd_WithoutPidfd(t *testing.T) {
 		t.Error("is still alive")
 	}
 	_ = cat.Wait()
+}
+
+const endsMainThread = "TEST_ENDS_MAIN_THREAD"
+
+// The main thread runs init. A killed server can be in the same state while its other threads exit.
+func init() {
+	if os.Getenv(endsMainThread) == "" {
+		return
+	}
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		os.Exit(0)
+	}()
+	_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
+}
+
+// The other threads keep the listeners open, so a new server could not bind its ports.
+func TestAlive_UntilLastThreadHasEnded(t *testing.T) {
+	cmd := exec.Command("/proc/self/exe")
+	cmd.Env = []string{endsMainThread + "=1"}
+	in, err := cmd.StdinPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	defer cmd.Wait() //nolint:errcheck // it only reaps the zombie
+	defer in.Close()
+	start, _, err := startTicks(cmd.Process.Pid)
+	must(t, err)
+	id := procID{cmd.Process.Pid, start}
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", id.PID))
+		must(t, err)
+		if strings.Contains(string(status), "(zombie)") {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatal("the main thread still runs")
+		}
+	}
+	if !id.alive() {
+		t.Error("the process counts as ended while a thread runs")
+	}
+	must(t, in.Close())
+	waitEnd(id, nil, pidfdOpen)
 }
 
 func TestLocated(t *testing.T) {
