@@ -22,7 +22,11 @@ func (t *turn) keepArchive(v *verdict) {
 			v.report(ArchiveGap, a.Gaps)
 		}
 		if behind := a.behind(t.Now); behind > archiveDelay {
-			v.report(ArchiveBehind, fmt.Sprintf("the archive is %s behind: %s", behind.Round(time.Minute), cmp.Or(a.Error, "it is still writing")))
+			var remedy Remedy
+			if a.Error == "" { // the report names nothing to correct
+				remedy = Remedy{Action: Investigate}
+			}
+			v.advise(ArchiveBehind, fmt.Sprintf("the archive is %s behind: %s", behind.Round(time.Minute), cmp.Or(a.Error, "it is still writing")), remedy)
 		}
 	case a.Running && t.drains() && !a.Started.Before(t.Process.Exited):
 	case a.Running && (t.State != Leaving || t.followsWhileLeaving(v)):

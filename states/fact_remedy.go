@@ -109,7 +109,7 @@ func (a Action) ReplacesCluster() bool {
 // actions lists the remedies that each report can have. The first is the usual one.
 var actions = map[Code][]Action{
 	AllLost:              {Wait, RestoreLatest, RestoreBackup, Revive, AbandonAll},
-	ArchiveBehind:        {Correct, Release},
+	ArchiveBehind:        {Correct, Release, Investigate},
 	ArchiveDamaged:       {Investigate},
 	ArchiveGap:           {AcceptGap},
 	ArchiveUnverified:    {FreeSpace},
