@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -49,12 +48,8 @@ func TestMemory(t *testing.T) {
 	} {
 		// The history of the last load, its log and a snapshot of it nearly fill a machine's disk.
 		want := expected{lasting: "memory_exhausted|^The disk of .* is nearly full"}
-		if strings.HasPrefix(c.name, "large values") { // a busy host delays the archive, while all members are healthy
-			want.lasting += "|archive_behind"
-		}
 		t.Run(c.name, s.sampled(t, func(t *testing.T) { s.bears(t, c.load, c.lasts, c.fits) }, want))
 	}
-	user{s.laptop}.awaits(t, allHealthy+"|The disk of .* is nearly full") // the archive has caught up
 	s.run(t, "", 0, `etcd exited \(out of memory.*memory_exhausted`, "events", s.name)
 }
 
