@@ -35,7 +35,7 @@ type LossCheck struct {
 	Error    string    // why the last attempt failed
 }
 
-// Covers reports whether the check makes a command needless.
+// Covers reports whether the check has the successor and all replaced clusters of a command.
 func (l *LossCheck) Covers(c *CheckLosses) bool {
 	isUnchecked := func(cluster uint64) bool { return !slices.Contains(l.Replaced, cluster) }
 	return l.Cluster == c.Cluster && !slices.ContainsFunc(c.Replaced, isUnchecked)

@@ -95,7 +95,8 @@ func onEachInstance(ctx context.Context, c *command.Call) []*response {
 	all := make([]*response, len(instances))
 	clusterview.Parallel(len(all), func(i int) {
 		r := &response{instance: instances[i]}
-		r.err, all[i] = c.Send(ctx, &r.out, line, r.instance), r
+		r.err = c.Send(ctx, &r.out, line, r.instance)
+		all[i] = r
 	})
 	return all
 }

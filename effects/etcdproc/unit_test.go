@@ -386,7 +386,8 @@ func TestWaitEnd_WithoutPidfd(t *testing.T) {
 
 const endsMainThread = "TEST_ENDS_MAIN_THREAD"
 
-// The main thread runs init. A killed server can be in the same state while its other threads exit.
+// init ends the main thread, which runs it, and leaves another thread running. A killed server is in
+// that state until all its threads have exited.
 func init() {
 	if os.Getenv(endsMainThread) == "" {
 		return
@@ -405,7 +406,7 @@ func TestAlive_UntilLastThreadHasEnded(t *testing.T) {
 	in, err := cmd.StdinPipe()
 	must(t, err)
 	must(t, cmd.Start())
-	defer cmd.Wait() //nolint:errcheck // it only reaps the zombie
+	defer cmd.Wait() //nolint:errcheck // Wait only reaps the zombie
 	defer in.Close()
 	start, _, err := startTicks(cmd.Process.Pid)
 	must(t, err)
@@ -445,7 +446,7 @@ func TestCommandLine_IsEmptyWhileTheKernelShowsNone(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer cmd.Wait() //nolint:errcheck // it only reaps the zombie
+	defer cmd.Wait() //nolint:errcheck // Wait only reaps the zombie
 	if err := unix.Waitid(unix.P_PID, cmd.Process.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil); err != nil {
 		t.Fatal(err)
 	}

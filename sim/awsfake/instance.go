@@ -116,7 +116,8 @@ func (c *Cloud) advanceInstances(at time.Time) {
 
 // nextState ends a transitional state.
 func (c *Cloud) nextState(i *Instance, at time.Time) {
-	if isEnding := i.State == Stopping || i.State == ShuttingDown; isEnding && !i.started && c.opt.IsOn != nil && c.opt.IsOn(i.ID) {
+	isEnding := i.State == Stopping || i.State == ShuttingDown
+	if isEnding && !i.started && c.opt.IsOn != nil && c.opt.IsOn(i.ID) {
 		i.stateAt = at.Add(time.Second)
 		return
 	}

@@ -43,8 +43,8 @@ type Grants struct {
 	IsNew      bool // the user does not exist yet
 	HadRoles   []string
 	HadMaxSize int64
-	// StoppedAt is the size of the application's keys, if a new limit is below that size.
-	StoppedAt int64
+	// SizeOverLimit is the size of the application's keys, if that size exceeds a new limit; else 0.
+	SizeOverLimit int64
 	// HadLife and Life are the validity of the certificates of its IAM roles; 0 without a role.
 	HadLife, Life time.Duration
 	LosesPassword bool
@@ -113,7 +113,7 @@ func (r *admitting) describe(ctx context.Context, plan *grants.Plan) (Grants, er
 		return g, fmt.Errorf("measure the keys of %s: %w", r.User, err)
 	}
 	if size > after.MaxSize {
-		g.StoppedAt = size
+		g.SizeOverLimit = size
 	}
 	return g, nil
 }
@@ -259,7 +259,7 @@ func describeKeys(u *enforcedUser) string {
 // NeedsConfirmation reports whether the grant takes access away, or reaches another application's keys.
 func (g *Grants) NeedsConfirmation() bool {
 	return len(g.Lost)+len(g.Overlaps)+len(g.Removal.IAMRoles) > 0 || g.Removal.Disconnects || (g.SetsPassword && !g.IsNew) || g.LosesPassword ||
-		g.StoppedAt > 0
+		g.SizeOverLimit > 0
 }
 
 // ShowPlan shows what [Application.Admit] changes for the application itself.
@@ -291,8 +291,8 @@ func (a *Application) ShowPlan(t *ui.Terminal, g *Grants) {
 	default:
 		t.Show("Limits", "the size of its keys to %s, and stops its writes while it has more", describeSize(*a.MaxSize))
 	}
-	if g.StoppedAt > 0 {
-		t.Show("Stops", "its writes and its leases now, because it has %s", describeSize(g.StoppedAt))
+	if g.SizeOverLimit > 0 {
+		t.Show("Stops", "its writes and its leases now, because it has %s", describeSize(g.SizeOverLimit))
 	}
 	if g.SetsPassword && g.IsNew {
 		t.Show("Sets", "a password for %s", g.User)
