@@ -47,7 +47,7 @@ func TestMemory(t *testing.T) {
 		{"large values at 4 MB a second", overwritesLargeValues, 150 * time.Second, states.Unknown}, // last, because its 600 MB of history slow every restart
 	} {
 		// The history of the last load, its log and a snapshot of it nearly fill a machine's disk.
-		want := expected{lasting: "memory_exhausted|^The disk of .* is nearly full"}
+		want := expected{lasting: "memory_exhausted|^The disk of .* is nearly full", meter: s.lagMeter(t)}
 		t.Run(c.name, s.sampled(t, func(t *testing.T) { s.bears(t, c.load, c.lasts, c.fits) }, want))
 	}
 	s.run(t, "", 0, `etcd exited \(out of memory.*memory_exhausted`, "events", s.name)

@@ -23,6 +23,10 @@ const (
 	// statusLag is how long a daemon may take to notice a change and send it. It is below the 30 s
 	// of a heartbeat, which a status that merely repeats the last one would need.
 	statusLag = 25 * time.Second
+	// reportedLag is the lag of the archive from which docs/reports.md promises archive_behind.
+	reportedLag = time.Minute
+	// meterError is how much a [lagMeter] can miss: one look at the cluster, and its own requests.
+	meterError = 10 * time.Second
 )
 
 // sample is the output of status --json, as a script reads it.
@@ -41,17 +45,19 @@ type sample struct {
 	Change     struct{ Kind string }
 }
 
-// fact is what the rig has seen itself: the servers, the group and the stack.
+// fact is what the rig has seen itself: the servers, the group, the stack and the archive.
 type fact struct {
 	*clusterview.View
 	stack string
+	lag   time.Duration // of the archive; 0 in a step without a meter
 }
 
 // expected is what status must show during a step.
 type expected struct {
-	titles  string // a pattern for one of them
-	isCalm  bool   // nothing goes wrong
-	lasting string // a pattern for what is still true when the cluster is whole: a report, or a cause without one
+	titles  string    // a pattern for one of them
+	isCalm  bool      // nothing goes wrong
+	lasting string    // a pattern for what is still true when the cluster is whole: a report, or a cause without one
+	meter   *lagMeter // for a step in which the archive may fall behind
 }
 
 // sampled runs status throughout a step, and then compares each output with the rig's facts. A wrong
@@ -63,7 +69,7 @@ func (l *laptop) sampled(life *testing.T, step func(*testing.T), want expected) 
 		var facts []fact
 		ctx, stop := context.WithCancel(t.Context())
 		var all sync.WaitGroup
-		all.Go(func() { facts = l.facts(ctx) })
+		all.Go(func() { facts = l.facts(ctx, want.meter) })
 		all.Go(func() { samples = l.samples(ctx, t) })
 		defer func() { // also after a failed step, which the samples can explain
 			stop()
@@ -74,12 +80,16 @@ func (l *laptop) sampled(life *testing.T, step func(*testing.T), want expected) 
 	}
 }
 
-func (l *laptop) facts(ctx context.Context) (facts []fact) {
+func (l *laptop) facts(ctx context.Context, meter *lagMeter) (facts []fact) {
 	client := cfn.NewFromConfig(cloud.AWS(region))
 	_, _ = l.Wait(ctx, func(v *clusterview.View) error {
 		out, err := client.DescribeStacks(ctx, &cfn.DescribeStacksInput{StackName: &l.name})
+		var lag time.Duration
+		if err == nil && meter != nil {
+			lag, err = meter.lag(ctx)
+		}
 		if err == nil && len(v.Instances) > 0 {
-			facts = append(facts, fact{v, string(out.Stacks[0].StackStatus)})
+			facts = append(facts, fact{v, string(out.Stacks[0].StackStatus), lag})
 		}
 		return errors.New("the step continues")
 	})
@@ -125,6 +135,10 @@ func compare(t *testing.T, samples []sample, facts []fact, want expected) {
 		}
 	}
 	t.Logf("%d of %d samples are compared with %d facts", compared, len(samples), len(facts))
+	if want.meter != nil && len(facts) > 0 {
+		worst := slices.MaxFunc(facts, func(a, b fact) int { return cmp.Compare(a.lag, b.lag) })
+		t.Logf("the archive was up to %s behind, at %s", worst.lag.Round(time.Second), worst.Begun.Format(time.TimeOnly))
+	}
 	if !isSeen || compared < len(samples)/2 {
 		t.Errorf("want the title %s, and facts for most samples", want.titles)
 	}
@@ -212,7 +226,10 @@ func (s *sample) liesAboutMembers(facts []fact, want expected) (lies []string) {
 	lie(!isBad && s.Verdict.Title != "No leader", func(f fact) bool { return len(f.serving()) == 0 }, "no client is served")
 	lie(s.Healthy, func(f fact) bool { return len(f.serving()) != 3 }, "the cluster is not whole")
 	lasts := want.lasting != "" && regexp.MustCompile(want.lasting).MatchString(cmp.Or(s.Verdict.Report, s.Verdict.Cause))
-	lie(!s.Healthy && !lasts, func(f fact) bool {
+	claimsLag := want.meter != nil && s.Verdict.Report == "archive_behind"
+	lie(claimsLag, func(f fact) bool { return f.lag < reportedLag-meterError }, "the archive is not behind")
+	lie(s.Healthy, func(f fact) bool { return f.lag > reportedLag }, "the archive is behind")
+	lie(!s.Healthy && !lasts && !claimsLag, func(f fact) bool {
 		return !f.isUpdating() && f.Settled(3) == nil &&
 			!slices.ContainsFunc(f.Instances, func(i clusterview.Instance) bool { return i.Lifecycle != "" && i.Lifecycle != "InService" })
 	}, "the cluster is whole")
