@@ -44,9 +44,9 @@ func (t *turn) bootstrapDue() reason {
 		return obstacle("waiting for the instances of the bootstrap claim to form the cluster")
 	case t.hasLostMembers() && t.Now.Sub(t.entered) > reportAfter: // an operator may have to terminate the instance that this names
 		why, _ := t.groupComplete()
-		return obstacle("the cluster of the claim has lost all its instances: " + why)
+		return obstacle("the existing cluster has lost all its instances: " + why)
 	default:
-		return reason{unreachableCluster, "the cluster of the claim is unreachable: waiting, because its members may still have their data"}
+		return reason{unreachableCluster, "the existing cluster is unreachable: waiting, because its members may still have their data"}
 	}
 }
 

@@ -85,7 +85,7 @@ func (t *turn) discover() verdict {
 		if next.willAct {
 			remedy = Remedy{Action: Wait}
 		}
-		v.advise(BootstrapBlocked, "the cluster of the claim is unreachable; "+next.text, remedy)
+		v.advise(BootstrapBlocked, "the existing cluster is unreachable; "+next.text, remedy)
 	case (t.Claim.Exists == Yes || t.lacksClaim()) && t.Now.Sub(t.entered) > reportAfter: // a cluster should exist
 		v.advise(BootstrapBlocked, why, t.remedyOfMissingCluster())
 	case due.cause == archiveForbids && t.hasUnclaimedArchive():

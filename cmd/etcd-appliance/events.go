@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -50,7 +49,7 @@ events of one instance.`,
 			list = events.WithCreations(list)
 		}
 		c.Note("%s since %s UTC, from %s", cli.Plural(len(list), "event", "events"), ui.UTC(since.Time), source)
-		return printEvents(c.Out, list, c.JSON)
+		return printEvents(c, list)
 	})
 	since.Add(cmd.Flags(), "since", "24h")
 	config.AddSettings(cmd.Flags(), config.Usage{"config", "the daemon's configuration file"}, config.Usage{"log-group", "the cluster's log group"})
@@ -100,14 +99,18 @@ func storedEvents(ctx context.Context, c *cluster.Cluster, logGroup string, sinc
 	return list, source, nil
 }
 
-func printEvents(out io.Writer, list []events.Event, asJSON bool) (err error) {
+func printEvents(c *command.Call, list []events.Event) (err error) {
 	for i := 0; i < len(list) && err == nil; i++ {
-		if e := &list[i]; asJSON {
-			err = json.NewEncoder(out).Encode(e)
-		} else {
-			line := fmt.Sprintf("%s  %-8s  %-19s  %s", ui.UTC(e.Time), e.Kind, cmp.Or(e.Instance, "-"), e.Text())
-			_, err = fmt.Fprintln(out, events.Printable(line))
+		e := &list[i]
+		if c.JSON {
+			err = json.NewEncoder(c.Out).Encode(e)
+			continue
 		}
+		line := fmt.Sprintf("%s  %-8s  %-19s  %s", ui.UTC(e.Time), e.Kind, cmp.Or(e.Instance, "-"), e.Text())
+		if e.Kind != events.Command { // an operator's line stays as it was typed
+			line = c.Complete(line)
+		}
+		_, err = fmt.Fprintln(c.Out, events.Printable(line))
 	}
 	return err
 }

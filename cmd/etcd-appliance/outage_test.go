@@ -49,7 +49,10 @@ func TestCommands_ReadLogsAndArchiveWithoutEC2(t *testing.T) {
 	check(s3.NewFromConfig(settings).CreateBucket(t.Context(), &s3.CreateBucketInput{
 		Bucket: aws.String("backups"), CreateBucketConfiguration: &s3types.CreateBucketConfiguration{LocationConstraint: s3types.BucketLocationConstraint(settings.Region)},
 	}))
-	check(nil, cloudwatch.OpenWith(settings, "/etcd-appliance/prod").Record(t.Context(), events.Event{Time: time.Now(), Kind: events.Leader, What: "i-a is the leader"}))
+	log := cloudwatch.OpenWith(settings, "/etcd-appliance/prod")
+	check(nil, log.Record(t.Context(), events.Event{Time: time.Now(), Kind: events.Leader, What: "i-a is the leader"}))
+	check(nil, log.Record(t.Context(), events.Event{Time: time.Now(), Kind: events.Raised, What: "writes are missing: run etcd-appliance kept list"}))
+	check(nil, log.Record(t.Context(), events.Event{Time: time.Now(), Kind: events.Command, What: "started: admit app --prefix etcd-appliance status ."}))
 	template, err := ec2.NewFromConfig(settings).CreateLaunchTemplate(t.Context(), &ec2.CreateLaunchTemplateInput{
 		LaunchTemplateName: aws.String("prod"),
 		LaunchTemplateData: &ec2types.RequestLaunchTemplateData{UserData: aws.String(base64.StdEncoding.EncodeToString([]byte("ETCD_APPLIANCE_HOSTED_ZONE=example.org")))},
@@ -67,6 +70,9 @@ func TestCommands_ReadLogsAndArchiveWithoutEC2(t *testing.T) {
 	cloud.Do(func(c *awsfake.Cloud) { c.Refuse(awsfake.Unavailable, awsfake.Who{Service: "ec2"}, time.Hour) })
 
 	expectRun(t, "", 0, "i-a is the leader", "events", "prod")
+	expectRun(t, "", 0, `run etcd-appliance kept list prod\n`, "events", "prod")
+	expectRun(t, "", 0, `run etcd-appliance kept list"`, "events", "prod", "--json")
+	expectRun(t, "", 0, `--prefix etcd-appliance status \.`, "events", "prod")
 	expectRun(t, "", 1, "s3://backups/prod has no archive", "archive", "list", "prod")
 	expectRun(t, "", 1, "read the launch template of etcd-cluster-older.*s3://", "archive", "list", "older")
 	expectRun(t, "", 1, "read the launch template of etcd-cluster-prod", "kept", "list", "prod")

@@ -72,7 +72,7 @@ func furthestArchived(newestFirst []Status) *Archive {
 
 // judgeOutdated judges a cluster of which only an old status is known.
 func (v *Survey) judgeOutdated(last *Status) {
-	v.Here = *last
+	v.Here, v.isOutdated = *last, true
 	v.merge()
 	for i := range v.Members {
 		v.Members[i].Health.Is = states.Unknown

@@ -48,7 +48,11 @@ func (v *Survey) Screen(now time.Time) string {
 		line("Read from CloudWatch, %s old", ago(now, h.At))
 	}
 	line("Cluster %s, seen from %s %s%s", h.Cluster, h.Instance, h.Address, parenthesis(h.Zone))
-	line("Its daemon has been %s", h.activity(now))
+	if v.isOutdated {
+		line("Its daemon was %s at that time", h.State.Activity())
+	} else {
+		line("Its daemon has been %s", h.activity(now))
+	}
 	b.WriteString("\n")
 	v.table(&b, now)
 	b.WriteString("\n")

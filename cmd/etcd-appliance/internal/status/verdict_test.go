@@ -103,7 +103,7 @@ func TestVerdict_NamesWhatMattersMost(t *testing.T) {
 func TestVerdict_ClusterServesWhileNewInstanceIsBlocked(t *testing.T) {
 	b := boardOf(leading(), &states.Decision{From: states.Running, To: states.Running, Why: "following the leader"})
 	v := &Survey{Here: b.Status(b.Latest()), Others: []Agent{{Instance: "i-d", Status: &Status{
-		Instance: "i-d", Reports: []states.Report{{Code: states.BootstrapBlocked, Text: "the cluster of the claim is unreachable"}},
+		Instance: "i-d", Reports: []states.Report{{Code: states.BootstrapBlocked, Text: "the existing cluster is unreachable"}},
 	}}}}
 	v.merge()
 	v.judge()

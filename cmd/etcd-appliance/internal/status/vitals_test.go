@@ -65,6 +65,9 @@ func TestRemote_TrustsOnlyCurrentStatusOfRunningInstances(t *testing.T) {
 		if screen := v.Screen(now); !strings.HasPrefix(screen, tt.want) || v.Healthy != (tt.want == "Healthy") || !strings.Contains(screen, " old\n") {
 			t.Errorf("%+v:\n%s", tt, screen)
 		}
+		if screen := v.Screen(now); strings.Contains(screen, "Its daemon has been") == (tt.want == "No current status") {
+			t.Errorf("%+v: want the daemon's present activity only from a current status:\n%s", tt, screen)
+		}
 	}
 }
 

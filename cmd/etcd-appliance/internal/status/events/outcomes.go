@@ -43,8 +43,11 @@ func (r *Recorder) noteOutcomes(f *states.Observation, d *states.Decision) {
 	if f.Archive.Restored != 0 && f.Disk.Restored && f.Disk.Token != r.restored {
 		if !r.unserved && r.isDown { // after a total loss no member is left to record it
 			e := Event{Time: r.proven, Kind: Cluster, Code: OutageBeforeRestore, What: "clients cannot write: no member serves, since this time or earlier"}
-			if !r.cutOff.IsZero() {
+			switch lastWrite := f.Archive.RestoredUpTo; {
+			case !r.cutOff.IsZero():
 				e.Why = "this instance has reached no quorum since " + r.cutOff.UTC().Format(time.DateTime) + " UTC"
+			case !lastWrite.IsZero():
+				e.Why = "the outage can have begun as early as the last archived write, at " + lastWrite.UTC().Format(time.DateTime) + " UTC"
 			}
 			r.add(f, e)
 		}

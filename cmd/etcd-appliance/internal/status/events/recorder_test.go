@@ -90,9 +90,13 @@ func TestRecorder_TellsWhenTotalLossWasFound(t *testing.T) {
 	f.Group.Down = []string{"i-b"}
 	r.Turned(&f, &d)
 	f.Now = f.Now.Add(time.Minute)
-	f.Service, f.Disk, f.Archive = states.Service{}, states.Disk{Restored: true, Token: "t-auto"}, states.Archive{Restored: 42}
-	if first := r.Turned(&f, &d)[0]; first.Time.Unix() != 160 || !strings.HasPrefix(first.What, "clients cannot write") {
+	f.Service, f.Disk, f.Archive = states.Service{}, states.Disk{Restored: true, Token: "t-auto"}, states.Archive{Restored: 42, RestoredUpTo: time.Unix(5, 0)}
+	first := r.Turned(&f, &d)[0]
+	if first.Time.Unix() != 160 || !strings.HasPrefix(first.What, "clients cannot write") {
 		t.Errorf("the first event is %+v", first)
+	}
+	if !strings.Contains(first.Why, "1970-01-01 00:00:05 UTC") {
+		t.Errorf("the event does not say how early the outage can have begun: %+v", first)
 	}
 }
 
