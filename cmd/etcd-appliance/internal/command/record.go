@@ -50,15 +50,12 @@ func (c *Call) recordEnd(ctx context.Context, err error) {
 	if r == nil {
 		return
 	}
-	unrecorded := <-r.started
-	if unrecorded == nil {
-		code, line := endOf(ctx, err, c.publicLine()+r.outcome)
-		if code == events.Failed && r.hasChanged {
-			code = events.Incomplete
-		}
-		unrecorded = r.add(ctx, code, line)
+	code, line := endOf(ctx, err, c.publicLine()+r.outcome)
+	if code == events.Failed && r.hasChanged {
+		code = events.Incomplete
 	}
-	c.warnUnrecorded(unrecorded)
+	startErr := <-r.started // despite an error, the start may be stored
+	c.warnUnrecorded(cmp.Or(startErr, r.add(ctx, code, line)))
 }
 
 // RecordChange adds a change that is in force to the event of the command's end.

@@ -20,9 +20,11 @@ func (e Event) DuringCreation() (_ Event, isNews bool) {
 	return e, e.Code != OutageBeforeRestore && (e.Kind != Cleared || e.Report != states.AllLost)
 }
 
-// restoreStarts is how long a new stack takes to start its restore. It ends the effect of a create
-// that was killed.
-const restoreStarts = time.Hour
+// These limits end the effect of a create whose end is not recorded.
+const (
+	restoreStarts = time.Hour   // how long a new stack takes to start its restore
+	reportsClear  = time.Minute // how long the daemons take to clear their reports once the cluster has a leader
+)
 
 // WithCreations applies [Event.DuringCreation] while a create runs.
 func WithCreations(all []Event) (list []Event) {
@@ -36,6 +38,9 @@ func WithCreations(all []Event) (list []Event) {
 			default:
 				until = time.Time{}
 			}
+		}
+		if formed := e.Time.Add(reportsClear); e.Kind == Leader && formed.Before(until) {
+			until = formed
 		}
 		isNews := true
 		if e.Time.Before(until) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 func TestWithCreations_KeepsOnlyRealLosses(t *testing.T) {
@@ -32,6 +34,20 @@ func TestWithCreations_KeepsOnlyRealLosses(t *testing.T) {
 				t.Errorf("the event is %q, want a total loss: %t", last.Text(), c.isLoss)
 			}
 		})
+	}
+}
+
+func TestWithCreations_ShowsLossSoonAfterCreateWithoutEnd(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	loss := []Event{
+		{Time: at(600), Kind: Cluster, Code: OutageBeforeRestore, What: "clients cannot write"},
+		{Time: at(600), Kind: Cluster, Code: ClusterReplaced, What: "starts a new cluster", Why: "TOTAL LOSS"},
+	}
+	start, leader := Event{Time: at(0), Kind: Command, Code: Started, Command: "create"}, Event{Time: at(300), Kind: Leader}
+	cleared := Event{Time: at(305), Kind: Cleared, Report: states.AllLost}
+	got := WithCreations(append([]Event{start, leader, cleared}, loss...))
+	if want := append([]Event{start, leader}, loss...); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
