@@ -176,7 +176,7 @@ func TestDeadMajority_IsAbandonedWithOneCommand(t *testing.T) {
 		return
 	}
 	s := openRecordedShop(t, "dead")
-	s.sampled(t, s.abandonsDeadHosts, expected{titles: outageTitles})(t)
+	s.sampled(t, s.abandonsDeadHosts, expected{titles: outageTitles, lasting: "writes_missing"})(t)
 }
 
 func (s *shop) abandonsDeadHosts(t *testing.T) {
@@ -214,12 +214,19 @@ func (s *shop) abandonsDeadHosts(t *testing.T) {
 	plan := s.run(t, "y\n", 0, `Keeps +all writes up to revision \d+.*is serving`, command...)
 	t.Logf("the command ends after %s", since(begun))
 	warns(t, plan, majority)
-	lost := s.becomesWhole(t, majority, begun)
+	lost := s.awaitReplacements(t, majority, begun)
 	s.keeps(t, safe, lost)
 	promised, _ := strconv.ParseInt(regexp.MustCompile(`up to revision (\d+)`).FindStringSubmatch(plan)[1], 10, 64) // run has matched it
 	if len(lost) > 0 && lost[0].Revision <= promised {
 		t.Errorf("%v is lost, although the plan keeps all writes up to revision %d", lost[0], promised)
 	}
+	// Only the volumes of the dead hosts can show whether writes are missing.
+	awaitBin(t, majority...)
+	s.writesBack(t)
+	if lost := s.lost(t); len(lost) > 0 {
+		t.Errorf("%d acknowledged writes are still lost, the first is %v", len(lost), lost[0])
+	}
+	user{s.laptop}.awaits(t, allHealthy)
 	s.rebootedOnce(t, majority)
 	iamtest.Allows(t, "the operator", operatorPolicy(t, s.name), cloud.TakeRequests(s.caller), "ssm:SendCommand")
 }
@@ -363,9 +370,17 @@ func (s *shop) keeps(t *testing.T, safe, lost []writelog.Write) {
 	}
 }
 
-// becomesWhole waits until the group has replaced machines and the client writes, and returns the
-// lost writes. The group replaces an instance that it has marked, even if it is healthy again.
+// becomesWhole is [shop.awaitReplacements] for a cluster that needs no further command to be healthy.
 func (s *shop) becomesWhole(t *testing.T, replaced []*machine.Machine, begun time.Time) []writelog.Write {
+	t.Helper()
+	lost := s.awaitReplacements(t, replaced, begun)
+	user{s.laptop}.awaits(t, allHealthy)
+	return lost
+}
+
+// awaitReplacements waits until the group has replaced machines and the client writes, and returns the
+// lost writes. The group replaces an instance that it has marked, even if it is healthy again.
+func (s *shop) awaitReplacements(t *testing.T, replaced []*machine.Machine, begun time.Time) []writelog.Write {
 	t.Helper()
 	s.until(t, 4*patience, func(v *clusterview.View) error {
 		for _, m := range replaced {
@@ -392,7 +407,6 @@ func (s *shop) becomesWhole(t *testing.T, replaced []*machine.Machine, begun tim
 	written, lost := s.log.Lap(), s.lost(t)
 	t.Logf("%d of %d writes are lost; the longest wait was %s", len(lost), written.Acked, written.Lap)
 	s.intact(t)
-	user{s.laptop}.awaits(t, allHealthy)
 	s.run(t, "", 0, "", "events", s.name)
 	return lost
 }
