@@ -191,6 +191,10 @@ var uses = []struct {
 		"agent", "time", []string{"Now", "Since", "Sleep", "After", "Tick"},
 		"the only timer of the agent is in Run; the time of a turn is in its observation", nil,
 	},
+	{
+		program + "/...", "github.com/aws/aws-sdk-go-v2/service/ec2", []string{"Client"},
+		"a type that refers to the client makes go install link all its calls: see effects/awsclient/calls.go", nil,
+	},
 }
 
 const program = "cmd/etcd-appliance"

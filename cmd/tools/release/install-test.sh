@@ -31,7 +31,7 @@ for program in etcd-appliance dev; do
 done
 
 bin/etcd-appliance version | grep "$version"
-# The program needs fewer than 20 calls of any service. The SDK itself links all of S3's, which shows that the pattern matches.
+# The program needs at most 30 calls of any service. The SDK itself links all of S3's, which shows that the pattern matches.
 whole=$(go tool nm bin/etcd-appliance | sed -nE 's,.*/service/(\w+)\.\(\*Client\)\.[A-Z]\w+$,\1,p' | sort | uniq -c | awk '$1 > 30 { print $2 }')
 if [ "$whole" != s3 ]; then
 	echo "etcd-appliance has all calls of: ${whole//$'\n'/ }. A type may not refer to a client of the SDK: see effects/awsclient/calls.go" >&2

@@ -11,7 +11,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
-	"github.com/aws/aws-sdk-go-v2/service/rbin"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui/wait"
@@ -37,13 +36,12 @@ type Volumes struct {
 	Pause time.Duration // between two looks at a change
 
 	cluster string
-	ec2     *ec2.Client
-	rules   *rbin.Client
+	aws     aws.Config // a client of EC2 here, or in a paginator, would link all its calls: see package awsclient
 }
 
 // New returns the volumes of the cluster with a name.
 func New(settings aws.Config, cluster string) *Volumes {
-	return &Volumes{Pause: time.Second, cluster: cluster, ec2: ec2.NewFromConfig(settings), rules: rbin.NewFromConfig(settings)}
+	return &Volumes{Pause: time.Second, cluster: cluster, aws: settings}
 }
 
 // Volume is a volume whose data exists. The zero value is a volume that EC2 does not show.
@@ -96,7 +94,7 @@ func (s *Volumes) Find(ctx context.Context, ids ...string) (map[string]Volume, e
 // listBin lists the whole Recycle Bin, because one unknown ID fails a request that names IDs.
 func (s *Volumes) listBin(ctx context.Context) (list []Volume, err error) {
 	for in := (&ec2.ListVolumesInRecycleBinInput{}); ; {
-		page, err := s.ec2.ListVolumesInRecycleBin(ctx, in)
+		page, err := ec2.NewFromConfig(s.aws).ListVolumesInRecycleBin(ctx, in)
 		if err != nil {
 			return nil, fmt.Errorf("list the volumes in the Recycle Bin: %w", err)
 		}
@@ -116,9 +114,8 @@ func (s *Volumes) listBin(ctx context.Context) (list []Volume, err error) {
 
 // describe returns the volumes outside the Recycle Bin that match a filter.
 func (s *Volumes) describe(ctx context.Context, filter string, values ...string) (list []Volume, err error) {
-	in := &ec2.DescribeVolumesInput{Filters: []types.Filter{{Name: &filter, Values: values}}}
-	for pages := ec2.NewDescribeVolumesPaginator(s.ec2, in); pages.HasMorePages(); {
-		page, err := pages.NextPage(ctx)
+	for in := (&ec2.DescribeVolumesInput{Filters: []types.Filter{{Name: &filter, Values: values}}}); ; {
+		page, err := ec2.NewFromConfig(s.aws).DescribeVolumes(ctx, in)
 		if err != nil {
 			return nil, fmt.Errorf("describe the volumes: %w", err)
 		}
@@ -127,8 +124,10 @@ func (s *Volumes) describe(ctx context.Context, filter string, values ...string)
 				list = append(list, volumeOf(v))
 			}
 		}
+		if in.NextToken = page.NextToken; aws.ToString(in.NextToken) == "" {
+			return list, nil
+		}
 	}
-	return list, nil
 }
 
 func volumeOf(described *types.Volume) Volume {

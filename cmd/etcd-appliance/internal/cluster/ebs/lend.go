@@ -42,7 +42,7 @@ func (s *Volumes) Lend(ctx context.Context, l *Loan) (attached string, err error
 		return "", context.Cause(ctx)
 	}
 	in := &ec2.AttachVolumeInput{VolumeId: &attached, InstanceId: &l.Instance, Device: aws.String(effects.BorrowedDevice)}
-	if _, err := s.ec2.AttachVolume(context.WithoutCancel(ctx), in); err != nil {
+	if _, err := ec2.NewFromConfig(s.aws).AttachVolume(context.WithoutCancel(ctx), in); err != nil {
 		return "", fmt.Errorf("attach %s to %s: %w", attached, l.Instance, err)
 	}
 	_, err = s.await(ctx, attached, "attached", func(v *Volume) bool { return v.attachment == types.VolumeAttachmentStateAttached })
@@ -57,14 +57,14 @@ func (s *Volumes) takeOut(ctx context.Context, v *Volume) (Volume, error) {
 	if err := s.markBorrowed(ctx, v.ID); err != nil {
 		return Volume{}, err
 	}
-	if _, err := s.ec2.RestoreVolumeFromRecycleBin(context.WithoutCancel(ctx), &ec2.RestoreVolumeFromRecycleBinInput{VolumeId: &v.ID}); err != nil {
+	if _, err := ec2.NewFromConfig(s.aws).RestoreVolumeFromRecycleBin(context.WithoutCancel(ctx), &ec2.RestoreVolumeFromRecycleBinInput{VolumeId: &v.ID}); err != nil {
 		return Volume{}, fmt.Errorf("restore %s from the Recycle Bin: %w", v.ID, err)
 	}
 	return s.await(ctx, v.ID, "available", func(v *Volume) bool { return isAvailable(v) && v.IsBorrowed() })
 }
 
 func (s *Volumes) markBorrowed(ctx context.Context, id string) error {
-	if _, err := s.ec2.CreateTags(ctx, &ec2.CreateTagsInput{Resources: []string{id}, Tags: []types.Tag{tag(borrowedTag, s.cluster)}}); err != nil {
+	if _, err := ec2.NewFromConfig(s.aws).CreateTags(ctx, &ec2.CreateTagsInput{Resources: []string{id}, Tags: []types.Tag{tag(borrowedTag, s.cluster)}}); err != nil {
 		return fmt.Errorf("tag %s: %w", id, err)
 	}
 	return nil
@@ -76,14 +76,14 @@ func (s *Volumes) copyTo(ctx context.Context, id, zone string) (string, error) {
 		return []types.TagSpecification{{ResourceType: kind, Tags: []types.Tag{tag(borrowedTag, s.cluster), tag(copyTag, id)}}}
 	}
 	steady := context.WithoutCancel(ctx)
-	snapshot, err := s.ec2.CreateSnapshot(steady, &ec2.CreateSnapshotInput{VolumeId: &id, TagSpecifications: tagged(types.ResourceTypeSnapshot)})
+	snapshot, err := ec2.NewFromConfig(s.aws).CreateSnapshot(steady, &ec2.CreateSnapshotInput{VolumeId: &id, TagSpecifications: tagged(types.ResourceTypeSnapshot)})
 	if err != nil {
 		return "", fmt.Errorf("take a snapshot of %s: %w", id, err)
 	}
 	if err := s.awaitSnapshot(ctx, aws.ToString(snapshot.SnapshotId)); err != nil {
 		return "", err
 	}
-	created, err := s.ec2.CreateVolume(steady, &ec2.CreateVolumeInput{
+	created, err := ec2.NewFromConfig(s.aws).CreateVolume(steady, &ec2.CreateVolumeInput{
 		SnapshotId: snapshot.SnapshotId, AvailabilityZone: &zone, VolumeType: types.VolumeTypeGp3, TagSpecifications: tagged(types.ResourceTypeVolume),
 	})
 	if err != nil {
@@ -124,12 +124,14 @@ func (s *Volumes) awaitSnapshot(ctx context.Context, id string) error {
 
 func (s *Volumes) snapshots(ctx context.Context, filter, value string) (list []types.Snapshot, err error) {
 	in := &ec2.DescribeSnapshotsInput{OwnerIds: []string{"self"}, Filters: []types.Filter{{Name: &filter, Values: []string{value}}}}
-	for pages := ec2.NewDescribeSnapshotsPaginator(s.ec2, in); pages.HasMorePages(); {
-		page, err := pages.NextPage(ctx)
+	for {
+		page, err := ec2.NewFromConfig(s.aws).DescribeSnapshots(ctx, in)
 		if err != nil {
 			return nil, fmt.Errorf("describe the snapshots: %w", err)
 		}
 		list = append(list, page.Snapshots...)
+		if in.NextToken = page.NextToken; aws.ToString(in.NextToken) == "" {
+			return list, nil
+		}
 	}
-	return list, nil
 }

@@ -68,7 +68,7 @@ func (s *Volumes) hasRule(ctx context.Context, v *Volume) (bool, error) {
 	if value == "" {
 		return false, nil
 	}
-	pages := rbin.NewListRulesPaginator(s.rules, &rbin.ListRulesInput{
+	pages := rbin.NewListRulesPaginator(rbin.NewFromConfig(s.aws), &rbin.ListRulesInput{
 		ResourceType: rbintypes.ResourceTypeEbsVolume,
 		ResourceTags: []rbintypes.ResourceTag{{ResourceTagKey: aws.String(KeepTag), ResourceTagValue: &value}},
 	})
@@ -96,21 +96,21 @@ func (s *Volumes) detach(ctx context.Context, v *Volume) (Volume, error) {
 	if err != nil || isAvailable(&now) {
 		return now, err
 	}
-	if _, err := s.ec2.DetachVolume(context.WithoutCancel(ctx), &ec2.DetachVolumeInput{VolumeId: &v.ID, InstanceId: &now.Instance}); err != nil {
+	if _, err := ec2.NewFromConfig(s.aws).DetachVolume(context.WithoutCancel(ctx), &ec2.DetachVolumeInput{VolumeId: &v.ID, InstanceId: &now.Instance}); err != nil {
 		return now, fmt.Errorf("detach %s from %s: %w", v.ID, now.Instance, err)
 	}
 	return s.await(ctx, v.ID, "detached", isAvailable)
 }
 
 func (s *Volumes) delete(ctx context.Context, id string) error {
-	if _, err := s.ec2.DeleteVolume(ctx, &ec2.DeleteVolumeInput{VolumeId: &id}); err != nil {
+	if _, err := ec2.NewFromConfig(s.aws).DeleteVolume(ctx, &ec2.DeleteVolumeInput{VolumeId: &id}); err != nil {
 		return fmt.Errorf("delete %s: %w", id, err)
 	}
 	return nil
 }
 
 func (s *Volumes) untag(ctx context.Context, id, key string) error {
-	if _, err := s.ec2.DeleteTags(ctx, &ec2.DeleteTagsInput{Resources: []string{id}, Tags: []types.Tag{{Key: &key}}}); err != nil {
+	if _, err := ec2.NewFromConfig(s.aws).DeleteTags(ctx, &ec2.DeleteTagsInput{Resources: []string{id}, Tags: []types.Tag{{Key: &key}}}); err != nil {
 		return fmt.Errorf("delete the tag %s of %s: %w", key, id, err)
 	}
 	return nil
@@ -137,7 +137,7 @@ func (s *Volumes) deleteCopies(ctx context.Context, key, value string) error {
 	snapshots, err := s.snapshots(ctx, "tag:"+key, value)
 	for i := range snapshots {
 		id := snapshots[i].SnapshotId
-		if _, err := s.ec2.DeleteSnapshot(ctx, &ec2.DeleteSnapshotInput{SnapshotId: id}); err != nil {
+		if _, err := ec2.NewFromConfig(s.aws).DeleteSnapshot(ctx, &ec2.DeleteSnapshotInput{SnapshotId: id}); err != nil {
 			return fmt.Errorf("delete %s: %w", aws.ToString(id), err)
 		}
 	}
