@@ -263,19 +263,23 @@ machines: $(IAM) $(WALKER) .cache/machines/base .cache/released/$(PREVIOUS)/etcd
 WALK := ^(TestWalk|TestManual|TestApplication|TestPipeline)$$
 # The tests in which hosts fail, or are terminated together.
 HOST_FAULTS := ^Test(.*Power.*|AllTerminated_.*|.*Majority_.*|.*Host.*)$$
+# These take up to half an hour each, so they would exceed the hour if they waited for other tests.
+LONGEST := ^(TestMistakes|TestSharing|TestDrill|TestMemory)$$
 
 # MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and
 # STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.
-.PHONY: machine-test walk machine-faults machine-rest
+.PHONY: machine-test walk machine-faults machine-long machine-rest
 machine-test: ## slow: boot machines that install the release as on EC2, and run the tests that TESTFLAGS selects
 walk: ## slow: take the stack of create through its life, on booted machines
 machine-faults: ## slow: let the hosts of booted machines hang, die or be cut off
+machine-long: ## slow: give booted machines wrong updates, several applications, a drill and too little memory
 machine-rest: ## slow: run the other tests on booted machines
 walk: SELECTED := -run '$(WALK)'
 machine-faults: SELECTED := -run '$(HOST_FAULTS)'
-machine-rest: SELECTED := -skip '$(WALK)|$(HOST_FAULTS)'
+machine-long: SELECTED := -run '$(LONGEST)'
+machine-rest: SELECTED := -skip '$(WALK)|$(HOST_FAULTS)|$(LONGEST)'
 # On two cores, more than five clusters starve each other.
-machine-test walk machine-faults machine-rest: machines
+machine-test walk machine-faults machine-long machine-rest: machines
 	$(call say,machines)
 	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 5 $(if $(filter keep,$(MACHINES)),-timeout 0) $(SELECTED) $(TESTFLAGS) ./sim/localcloud/machine
 
@@ -310,7 +314,7 @@ tools: ## install the missing test tools on Debian (with root or sudo, and micro
 # hour on two cores.
 FAULT_PARTS   := 1 2 3 4
 VERIFY        := new-seeds walk e2e
-RELEASE_CHECK := test-go client-test machine-faults machine-rest dist-test install-test \
+RELEASE_CHECK := test-go client-test machine-faults machine-long machine-rest dist-test install-test \
 	$(FAULT_PARTS:%=sim-faults-%) planted-bugs
 
 .PHONY: ci verify release-check parts
