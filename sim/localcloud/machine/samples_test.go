@@ -42,8 +42,13 @@ type sample struct {
 	}
 	Members    []struct{ Instance, Role, Health string }
 	NonMembers []struct{ ID string }
+	Here       daemon
+	Others     []struct{ Status daemon }
 	Change     struct{ Kind string }
 }
+
+// daemon is the status of one daemon. Its instance has a row even while the member list is unknown.
+type daemon struct{ Instance string }
 
 // fact is what the rig has seen itself: the servers, the group, the stack and the archive.
 type fact struct {
@@ -204,7 +209,8 @@ func (s *sample) liesAboutAWS(facts []fact) (lies []string) {
 
 func (s *sample) lists(id string) bool {
 	return slices.ContainsFunc(s.Members, func(m struct{ Instance, Role, Health string }) bool { return m.Instance == id }) ||
-		slices.Contains(s.NonMembers, struct{ ID string }{id})
+		slices.Contains(s.NonMembers, struct{ ID string }{id}) ||
+		s.Here.Instance == id || slices.Contains(s.Others, struct{ Status daemon }{daemon{id}})
 }
 
 // liesAboutMembers returns what has been untrue in all recent facts.
