@@ -263,7 +263,7 @@ machines: $(IAM) $(WALKER) .cache/machines/base .cache/released/$(PREVIOUS)/etcd
 WALK := ^(TestWalk|TestManual|TestApplication|TestPipeline)$$
 # The tests in which hosts fail, or are terminated together.
 HOST_FAULTS := ^Test(.*Power.*|AllTerminated_.*|.*Majority_.*|.*Host.*)$$
-# These take up to half an hour each, so they would exceed the hour if they waited for other tests.
+# The tests of up to half an hour. If they waited for other tests, their part would exceed its timeout.
 LONGEST := ^(TestMistakes|TestSharing|TestDrill|TestMemory)$$
 
 # MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and

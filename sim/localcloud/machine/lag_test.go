@@ -37,8 +37,7 @@ func (s *shop) lagMeter(t *testing.T) *lagMeter {
 	outputs := s.stackNow(t).Outputs
 	location := outputs[slices.IndexFunc(outputs, func(o types.Output) bool { return *o.OutputKey == "Archive" })].OutputValue
 	bucket, prefix, _ := strings.Cut(strings.TrimPrefix(*location, "s3://"), "/")
-	client := s3.NewFromConfig(cloud.AWS(region), func(o *s3.Options) { o.UsePathStyle = true })
-	return &lagMeter{client: client, bucket: bucket, events: prefix + "/events/", log: &s.log}
+	return &lagMeter{client: s3Client(), bucket: bucket, events: prefix + "/events/", log: &s.log}
 }
 
 // lag returns the age of the oldest write that the bucket lacks. The age counts from the first call
@@ -72,7 +71,7 @@ func (m *lagMeter) readNewest(ctx context.Context) error {
 	if newest == m.newest {
 		return nil
 	}
-	object, err := m.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &m.bucket, Key: &newest, Range: aws.String("bytes=8-65535")}) // after the frame's magic and size
+	object, err := m.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &m.bucket, Key: &newest, Range: aws.String("bytes=8-65535")}) // the JSON header follows the frame's magic number and size
 	if err != nil {
 		return err
 	}

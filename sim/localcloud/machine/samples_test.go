@@ -54,7 +54,7 @@ type daemon struct{ Instance string }
 type fact struct {
 	*clusterview.View
 	stack string
-	lag   time.Duration // of the archive; 0 in a step without a meter
+	lag   time.Duration // how far the archive is behind; 0 in a step without a meter
 }
 
 // expected is what status must show during a step.
@@ -62,7 +62,7 @@ type expected struct {
 	titles  string    // a pattern for one of them
 	isCalm  bool      // nothing goes wrong
 	lasting string    // a pattern for what is still true when the cluster is whole: a report, or a cause without one
-	meter   *lagMeter // for a step in which the archive may fall behind
+	meter   *lagMeter // measures the archive's lag; nil if the step does not check the lag
 }
 
 // sampled runs status throughout a step, and then compares each output with the rig's facts. A wrong

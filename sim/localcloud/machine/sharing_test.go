@@ -179,6 +179,10 @@ func (s *sharing) closesOldKey(t *testing.T) {
 	s.shop.etcdctl(t, "exit 1", "--command-timeout 3s get /shop/a")
 }
 
+func s3Client() *s3.Client {
+	return s3.NewFromConfig(cloud.AWS(region), func(o *s3.Options) { o.UsePathStyle = true })
+}
+
 // newestSnapshot returns the request that damages it.
 func newestSnapshot(t *testing.T, client *s3.Client, bucket string) *s3.PutObjectInput {
 	t.Helper()
@@ -197,7 +201,7 @@ func newestSnapshot(t *testing.T, client *s3.Client, bucket string) *s3.PutObjec
 
 // losesAll first damages the only snapshot that has the last grant.
 func (s *sharing) losesAll(t *testing.T) {
-	client := s3.NewFromConfig(cloud.AWS(region), func(o *s3.Options) { o.UsePathStyle = true })
+	client := s3Client()
 	const folder = `s3://([^/]+)/shared`
 	bucket := regexp.MustCompile(folder).FindStringSubmatch(s.types(t, "", 0, folder, "snapshot save shared last.db"))[1]
 	before := *newestSnapshot(t, client, bucket).Key

@@ -381,7 +381,7 @@ func addNeighbour(t *testing.T) {
 	_, groupErr := autoscaling.NewFromConfig(cloud.AWS(region)).UpdateAutoScalingGroup(t.Context(), &autoscaling.UpdateAutoScalingGroupInput{
 		AutoScalingGroupName: aws.String(c.group()), MinSize: aws.Int32(0), DesiredCapacity: aws.Int32(0),
 	})
-	client, bucket := s3.NewFromConfig(cloud.AWS(region), func(o *s3.Options) { o.UsePathStyle = true }), "etcd-appliance-"+awsfake.AccountID+"-"+region
+	client, bucket := s3Client(), "etcd-appliance-"+awsfake.AccountID+"-"+region
 	_, bucketErr := client.CreateBucket(t.Context(), &s3.CreateBucketInput{
 		Bucket: &bucket, CreateBucketConfiguration: &s3types.CreateBucketConfiguration{LocationConstraint: region},
 	})

@@ -54,7 +54,7 @@ func (c *Call) recordEnd(ctx context.Context, err error) {
 	if code == events.Failed && r.hasChanged {
 		code = events.Incomplete
 	}
-	startErr := <-r.started // despite an error, the start may be stored
+	startErr := <-r.started // CloudWatch may have stored the start event despite an error
 	c.warnUnrecorded(cmp.Or(startErr, r.add(ctx, code, line)))
 }
 

@@ -50,7 +50,7 @@ type Survey struct {
 
 	dismissed   []string  // see Without
 	isGrown     bool      // see AfterLaunch
-	isOutdated  bool      // Here is too old to count
+	isOutdated  bool      // the status in Here is too old to describe the cluster
 	found       []problem // the same as Problems
 	cloud       *Cloud    // nil if only the daemons have read AWS
 	sent        []Status  // to CloudWatch, for a survey of an instance

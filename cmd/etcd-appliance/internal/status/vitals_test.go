@@ -62,10 +62,11 @@ func TestRemote_TrustsOnlyCurrentStatusOfRunningInstances(t *testing.T) {
 	} {
 		now := noon.Add(tt.age)
 		v := Remote([]Status{b.Status(b.Latest())}, running(tt.runs), now)
-		if screen := v.Screen(now); !strings.HasPrefix(screen, tt.want) || v.Healthy != (tt.want == "Healthy") || !strings.Contains(screen, " old\n") {
+		screen := v.Screen(now)
+		if !strings.HasPrefix(screen, tt.want) || v.Healthy != (tt.want == "Healthy") || !strings.Contains(screen, " old\n") {
 			t.Errorf("%+v:\n%s", tt, screen)
 		}
-		if screen := v.Screen(now); strings.Contains(screen, "Its daemon has been") == (tt.want == "No current status") {
+		if strings.Contains(screen, "Its daemon has been") == (tt.want == "No current status") {
 			t.Errorf("%+v: want the daemon's present activity only from a current status:\n%s", tt, screen)
 		}
 	}

@@ -36,7 +36,7 @@ type Volumes struct {
 	Pause time.Duration // between two looks at a change
 
 	cluster string
-	aws     aws.Config // a client of EC2 here, or in a paginator, would link all its calls: see package awsclient
+	aws     aws.Config // an EC2 client in a field or a paginator would link every call of EC2: see package awsclient
 }
 
 // New returns the volumes of the cluster with a name.

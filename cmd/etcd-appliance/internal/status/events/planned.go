@@ -39,8 +39,8 @@ func WithCreations(all []Event) (list []Event) {
 				until = time.Time{}
 			}
 		}
-		if formed := e.Time.Add(reportsClear); e.Kind == Leader && formed.Before(until) {
-			until = formed
+		if cleared := e.Time.Add(reportsClear); e.Kind == Leader && cleared.Before(until) {
+			until = cleared
 		}
 		isNews := true
 		if e.Time.Before(until) {
