@@ -47,8 +47,11 @@ type sample struct {
 	Change     struct{ Kind string }
 }
 
-// daemon is the status of one daemon. Its instance has a row even while the member list is unknown.
-type daemon struct{ Instance string }
+// daemon is the status of one daemon.
+type daemon struct {
+	Instance string
+	Members  struct{ Known string }
+}
 
 // fact is what the rig has seen itself: the servers, the group, the stack and the archive.
 type fact struct {
@@ -207,10 +210,14 @@ func (s *sample) liesAboutAWS(facts []fact) (lies []string) {
 	return lies
 }
 
+// lists reports whether the output shows an instance. A daemon's status counts only while the member
+// list is unknown, because nothing can tell members from other instances then.
 func (s *sample) lists(id string) bool {
+	hasDaemon := s.Here.Instance == id ||
+		slices.ContainsFunc(s.Others, func(o struct{ Status daemon }) bool { return o.Status.Instance == id })
 	return slices.ContainsFunc(s.Members, func(m struct{ Instance, Role, Health string }) bool { return m.Instance == id }) ||
 		slices.Contains(s.NonMembers, struct{ ID string }{id}) ||
-		s.Here.Instance == id || slices.Contains(s.Others, struct{ Status daemon }{daemon{id}})
+		(hasDaemon && s.Here.Members.Known != "yes")
 }
 
 // liesAboutMembers returns what has been untrue in all recent facts.
