@@ -179,6 +179,21 @@ func TestLaunch_OfVoterIsAbandonedIfItDoesNotServe(t *testing.T) {
 	}
 }
 
+// A mark would outlast the silence: the instance could join later, and fill the group without counting as healthy.
+func TestLaunch_OfSilentInstanceIsAbandonedInsteadOfMarked(t *testing.T) {
+	for facts, want := range map[string]struct{ isAbandoned, isMarked bool }{
+		"fresh":                {isAbandoned: true},
+		"peer i-d silent 899s": {},
+		"group desired 3: i-a, i-b, i-c, i-d running":                           {isMarked: true},
+		"members 7 at 3.7 leader i-a: i-a, i-b, i-c, i-d learner unhealthy 15m": {isMarked: true}, // the mark lets the leader remove the member
+	} {
+		d := leader(t, "replaces after 15m", "group desired 3: i-a, i-b, i-c, i-d launching", "peer i-d silent 15m", "fresh", facts)
+		if got := d.decide(t); contains[AbandonLaunch](got) != want.isAbandoned || contains[ReplaceInstance](got) != want.isMarked {
+			t.Errorf("%s: %s: commands %v", facts, got.Why, got.Commands)
+		}
+	}
+}
+
 // After recover, the group still has the members that were given up.
 func TestHousekeeping_NamesInstanceThatKeepsGroupFull(t *testing.T) {
 	for facts, reported := range map[string]bool{

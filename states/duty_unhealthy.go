@@ -23,9 +23,19 @@ func (t *turn) replaceUnhealthy(v *verdict) {
 			continue
 		}
 		if why := t.failure(in, v); why != "" && t.mayReplace(in) {
-			v.commands = append(v.commands, ReplaceInstance{ID: in.ID, Why: why})
+			v.commands = append(v.commands, t.replacement(in, why))
 		}
 	}
+}
+
+// replacement returns the command that gets rid of an instance. The group may ignore a mark until the
+// launch is complete. Such an instance could still join, and then take the room of a healthy one.
+// The instance of a member is marked anyway, because the mark lets the leader remove the member.
+func (t *turn) replacement(in *Instance, why string) Command {
+	if in.Launching && !in.OtherRegion && !t.Cluster.hasAddress(in.Address) {
+		return AbandonLaunch{ID: in.ID, Why: why}
+	}
+	return ReplaceInstance{ID: in.ID, Why: why}
 }
 
 // failure returns why an instance is to be replaced; empty if it is not. A voter that is only slow is

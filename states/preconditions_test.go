@@ -165,6 +165,8 @@ func refused(o *Observation, s State, entered time.Time, c Command) string {
 	case AbandonLaunch:
 		in, _ := o.Group.Instance(c.ID)
 		fails := s == LeadingHousekeeping && slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Name == c.ID && m.Health == No })
+		isStranger := !slices.ContainsFunc(o.Cluster.Members, func(m Member) bool { return m.Address == in.Address })
+		fails = fails || (isStranger && refusedReplacement(o, s, ReplaceInstance(c)) == "")
 		return unless(in.Launching && (in.State == InstanceTerminated || fails) && !in.OtherRegion, "the instance may serve, or no hook of this group holds it")
 	case RebootInstances:
 		for _, id := range c.IDs {
