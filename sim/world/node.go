@@ -201,13 +201,14 @@ func (n *Node) noteTermination() bool {
 		return false
 	}
 	n.Terminated = true
-	w.Network.applyRules() // its address can belong to another instance by now
 	if w.Outage {
 		w.Reached(result.EndedInOutage)
 	}
 	w.Etcd.PowerOff(n.ID)
 	n.Etcd.Contents(func(_ etcdfake.Place, content etcdfake.Content) { n.Volume = append(n.Volume, content) })
 	w.Etcd.Kill(n.ID)
+	// Its address can belong to another instance now. A server that still ran would cross its partition.
+	w.Network.applyRules()
 	w.Trace.Node(n, "instance is terminated")
 	return true
 }
