@@ -55,7 +55,7 @@ var (
 	clusterWasReplaced    = newException("S1, C1", "the cluster was replaced by a restore or a recovery", "sets its data aside when it learns")
 	noLearners            = newExcuse("C1, C8", "a cluster of one member without learners gets its second voter")
 	recoveredJustNow      = newExcuse("C3", "the member has been healthy again for less than 30 s")
-	clientPortCut         = newExcuse("C3", "a partition has cut the daemon off from the client port of the member until less than 30 s ago")
+	clientPortCut         = newExcuse("C3, C11", "a partition has cut the daemon off from the client port of the member until less than 30 s ago")
 	joinLockLost          = newExcuse("C4, C5, C10", "the join lock has expired, or an operator has deleted it")
 	noLocksWhileFull      = newException("C7, C8", "etcd grants no lock while its database is full", "without the join lock")
 	removedJustNow        = newExcuse("C11", "the healthy member was removed less than 30 s before the daemon completed its launch")

@@ -83,6 +83,9 @@ func (c *Checker) keepsEveryWrite() error {
 				seen.abandonedBy = nil
 			}
 		}
+		if seen.doomedBy != nil && c.endsDespiteHook(n) {
+			seen.doomedBy = nil
+		}
 		by := cmp.Or(seen.doomedBy, seen.abandonedBy)
 		if !n.Terminated || by == nil {
 			continue
@@ -98,6 +101,13 @@ func (c *Checker) keepsEveryWrite() error {
 		c.onVolumes = append(c.onVolumes, lost...)
 	}
 	return c.keepsVolumes()
+}
+
+// endsDespiteHook reports whether EC2 terminates an instance that the terminating hook still holds.
+// Neither the group nor a daemon can have ordered that.
+func (c *Checker) endsDespiteHook(n *world.Node) bool {
+	in, _ := c.world.Cloud.Instance(n.ID)
+	return in.State == awsfake.ShuttingDown && in.Lifecycle == "Terminating:Wait"
 }
 
 // keepsLastCopy is S12 before a command that destroys data.
