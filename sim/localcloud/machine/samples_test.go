@@ -56,8 +56,9 @@ type daemon struct {
 // fact is what the rig has seen itself: the servers, the group, the stack and the archive.
 type fact struct {
 	*clusterview.View
-	stack string
-	lag   time.Duration // how far the archive is behind; 0 in a step without a meter
+	stack  string
+	lag    time.Duration // how far the archive is behind; 0 in a step without a meter
+	steady []string      // the instances that have served in every second since the previous fact
 }
 
 // expected is what status must show during a step.
@@ -89,7 +90,8 @@ func (l *laptop) sampled(life *testing.T, step func(*testing.T), want expected) 
 }
 
 func (l *laptop) facts(ctx context.Context, meter *lagMeter) (facts []fact) {
-	client := cfn.NewFromConfig(cloud.AWS(region))
+	client, servers := cfn.NewFromConfig(cloud.AWS(region)), newPulse(l.tls)
+	defer servers.close()
 	_, _ = l.Wait(ctx, func(v *clusterview.View) error {
 		out, err := client.DescribeStacks(ctx, &cfn.DescribeStacksInput{StackName: &l.name})
 		var lag time.Duration
@@ -97,7 +99,7 @@ func (l *laptop) facts(ctx context.Context, meter *lagMeter) (facts []fact) {
 			lag, err = meter.lag(ctx)
 		}
 		if err == nil && len(v.Instances) > 0 {
-			facts = append(facts, fact{v, string(out.Stacks[0].StackStatus), lag})
+			facts = append(facts, fact{v, string(out.Stacks[0].StackStatus), lag, servers.steady(ctx, v)})
 		}
 		return errors.New("the step continues")
 	})
@@ -143,6 +145,14 @@ func compare(t *testing.T, samples []sample, facts []fact, want expected) {
 		}
 	}
 	t.Logf("%d of %d samples are compared with %d facts", compared, len(samples), len(facts))
+	serving, steady := 0, 0
+	for _, f := range facts {
+		serving, steady = serving+len(f.serving()), steady+len(f.steady)
+	}
+	t.Logf("a server that served had not paused in %d of %d cases", steady, serving)
+	if steady == 0 {
+		t.Error("no server was steady, so a false claim of an unhealthy member would pass")
+	}
 	if want.meter != nil && len(facts) > 0 {
 		worst := slices.MaxFunc(facts, func(a, b fact) int { return cmp.Compare(a.lag, b.lag) })
 		t.Logf("the archive was up to %s behind, at %s", worst.lag.Round(time.Second), worst.Begun.Format(time.TimeOnly))
@@ -229,9 +239,9 @@ func (s *sample) liesAboutMembers(facts []fact, want expected) (lies []string) {
 	}
 	isHidden := s.Verdict.Title == "Approval pending" // that member listens only on its own instance
 	for _, m := range s.Members {
-		serves := func(f fact) bool { return slices.Contains(f.serving(), m.Instance) }
-		lie(m.Health == "yes" && m.Role != "learner" && !isHidden, func(f fact) bool { return !serves(f) }, m.Instance+" is not healthy")
-		lie(m.Health == "no", serves, m.Instance+" is healthy")
+		isDown := func(f fact) bool { return !slices.Contains(f.serving(), m.Instance) }
+		lie(m.Health == "yes" && m.Role != "learner" && !isHidden, isDown, m.Instance+" is not healthy")
+		lie(m.Health == "no", func(f fact) bool { return slices.Contains(f.steady, m.Instance) }, m.Instance+" is healthy")
 	}
 	isBad := s.Verdict.Grade == "bad"
 	lie(isBad, func(f fact) bool { return len(f.serving()) > 0 }, "clients are served")
