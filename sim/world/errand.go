@@ -105,7 +105,7 @@ func (o *Order) String() string {
 	line := "restore --cluster"
 	switch q := &o.Request; {
 	case o.Revert:
-		return "revert --apply --at " + q.At + " --until now"
+		return "revert --yes --at " + q.At + " --until now"
 	case o.Recover:
 		line = "recover"
 	case o.Backup != nil:

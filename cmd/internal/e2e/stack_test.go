@@ -63,7 +63,7 @@ func TestStack_NameIsEnough(t *testing.T) {
 	expect("archive list", 0, `archived \S+ ago`)
 	expect("archive verify", 0, "the running cluster has the same data")
 	expect("restore --out a.db", 0, "a.db")
-	expect("revert --apply --prefix SECRET-none --at 1s", 0, "nothing to revert")
+	expect("revert --yes --prefix SECRET-none --at 1s", 0, "nothing to revert")
 	expect("cert --user app", 1, "the cluster has no application app")
 	expect("admit app --prefix /app/", 0, "may read and write /app/, and no other keys")
 	expect("cert --user app", 0, "https://releaseetcd.elephant.example.org:2379")
