@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 )
@@ -19,6 +20,9 @@ type Transcript struct {
 	lines  []line
 	begun  time.Duration     // of the step
 	last   map[string]string // the last line about each subject
+
+	records []awsfake.RecordSet // of the hosted zone, as last seen
+	booted  int                 // how many instances had booted then
 }
 
 // line is one line: when, which instance, and what.
@@ -122,15 +126,27 @@ func (t *Transcript) Entry(e *result.Entry) {
 // look adds a line for each subject that has changed.
 func (t *Transcript) look() {
 	t.subject("members", t.memberList())
-	t.subject("dns", t.sorted(strings.Join(addressesIn(t.player.world), " ")))
-	state, named, _ := strings.Cut(t.player.claim(), " ")
-	t.subject("claim", strings.TrimSpace(state+" "+t.sorted(named)))
+	t.lookAtZone()
 	t.subject("join lock", t.player.joinLock())
 	t.subject("upgrade lock", t.player.upgradeLock())
 	t.subject("upgrade halted", t.player.halt())
 	if c := t.world.Served(); c != nil {
 		t.subject("cluster version", c.Version().String())
 	}
+}
+
+// lookAtZone renames the instances in the records only after a change, because that takes as long
+// as the rest of an event.
+func (t *Transcript) lookAtZone() {
+	records := t.world.Cloud.Records(t.world.ZoneID)
+	isSame := func(a, b awsfake.RecordSet) bool { return a.Type == b.Type && slices.Equal(a.Values, b.Values) }
+	if t.booted == len(t.world.Nodes) && slices.EqualFunc(records, t.records, isSame) {
+		return
+	}
+	t.records, t.booted = records, len(t.world.Nodes)
+	t.subject("dns", t.sorted(strings.Join(addressesIn(t.player.world), " ")))
+	state, named, _ := strings.Cut(t.player.claim(), " ")
+	t.subject("claim", strings.TrimSpace(state+" "+t.sorted(named)))
 }
 
 func (t *Transcript) subject(name, is string) {
