@@ -29,19 +29,24 @@ func twoFaults(w *world.World, e plan.Fault) {
 	}
 }
 
-// failing finds a run with many faults in which the planted bug shows soon: later it can depend on every instance that was ever launched.
+// failing returns a short run with many faults, in which the planted bug shows.
 func failing(t *testing.T, planted func(*world.World, plan.Fault)) result.Result {
 	t.Helper()
-	const soon = 5 * time.Minute
-	giveUp := func(w *world.World) { w.At(soon, func() { w.Fail("T0", "too late") }) }
-	for seed := range uint64(500) {
-		r := Run(world.Options{Seed: seed, Planted: planted, Launched: giveUp})
-		if r.Violation != nil && len(r.Faults) > 20 && r.Violation.At < soon {
-			return Run(world.Options{Seed: seed, Planted: planted}) // as a replay runs it
-		}
+	p := plan.Plan{
+		Seed: 1, Nodes: 3, Claim: "route53", Loss: states.HaltOnTotalLoss, Chaos: plan.Span(5 * time.Minute),
+		Rates: []plan.Rate{
+			{Kind: fault.SlowAnswer, Chance: 0.02},
+			{Kind: fault.EtcdLost, Chance: 0.02},
+			{Kind: fault.AWSError, Chance: 0.1},
+			{Kind: fault.EtcdCrash, Every: plan.Span(time.Minute)},
+			{Kind: fault.DaemonRestart, Every: plan.Span(time.Minute)},
+		},
 	}
-	t.Fatal("no seed breaks the invariant")
-	return result.Result{}
+	r := Run(world.Options{Plan: &p, Planted: planted})
+	if r.Violation == nil || len(r.Faults) < 10 {
+		t.Fatalf("the run ends with %v after %d faults", r.Violation, len(r.Faults))
+	}
+	return r
 }
 
 func TestShrink_KeepsTheFaultsThatMatter(t *testing.T) {
@@ -79,6 +84,9 @@ func TestShrink_KeepsWhatTheClusterNeeds(t *testing.T) {
 // TestRegressionPlans replays the smallest plans of fixed bugs. A plan that is excused checks nothing any more, unless it is about the time
 // after that (L7): delete it.
 func TestRegressionPlans(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the plans take minutes")
+	}
 	t.Parallel()
 	files, err := filepath.Glob("testdata/regress/*.json")
 	if err != nil {

@@ -2,9 +2,13 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,19 +28,26 @@ func repetitions(short, long uint64) uint64 {
 	return long
 }
 
-// TestSeedsHoldEveryInvariant runs as many seeds as SEEDS says, for the planted bugs. By default it
-// runs one, because `make test` and `make sim` run the same seeds with the built program.
+// TestSeedsHoldEveryInvariant runs the seeds from 1 to 20, or to SEEDS, on all cores. It starts no
+// seed after a failure.
 func TestSeedsHoldEveryInvariant(t *testing.T) {
 	t.Parallel()
-	n := 1
-	if s := os.Getenv("SEEDS"); s != "" {
-		n, _ = strconv.Atoi(s)
+	last, err := strconv.ParseUint(cmp.Or(os.Getenv("SEEDS"), "20"), 10, 64)
+	if err != nil {
+		t.Fatalf("SEEDS: %v", err)
 	}
-	for seed := range uint64(n) {
-		if r := Run(world.Options{Seed: seed + 1}); r.Violation != nil {
-			t.Fatalf("%s\n%v\nreplay: go run ./cmd/dev sim --seed %d", r.Plan, r.Violation, r.Plan.Seed)
-		}
+	var taken atomic.Uint64
+	var cores sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		cores.Go(func() {
+			for seed := taken.Add(1); seed <= last && !t.Failed(); seed = taken.Add(1) {
+				if r := Run(world.Options{Seed: seed}); r.Violation != nil {
+					t.Errorf("%s\n%v\nreplay: go run ./cmd/dev sim --seed %d", r.Plan, r.Violation, seed)
+				}
+			}
+		})
 	}
+	cores.Wait()
 }
 
 // A failure that cannot be replayed is worth nothing. A trace must not change the run.
