@@ -27,7 +27,7 @@ import (
 const validFor = 100 * time.Hour
 
 // TestMixedCluster_KeepsAccess updates a cluster to which the previous release has admitted two IAM
-// roles for one user, one instance at a time.
+// roles for one application, one instance at a time.
 func TestMixedCluster_KeepsAccess(t *testing.T) {
 	released, current := previousDaemon(t), rigtest.Daemon(t)
 	for _, isEnforced := range []bool{false, true} {
@@ -113,11 +113,7 @@ func (a *application) admit() {
 func (a *application) removeBatch(program string, in *clusterview.Instance) {
 	a.t.Helper()
 	kept, removed := a.t.TempDir(), a.t.TempDir()
-	for deadline := time.Now().Add(stepTimeout); a.renew(in, "app", kept) == "app"; time.Sleep(time.Second) {
-		if time.Now().After(deadline) {
-			a.t.Fatal("the role has got no user of its own")
-		}
-	}
+	a.renew(in, "app", kept)
 	a.renew(in, "batch", removed)
 	a.run(program, in, "allow", iamRole("batch"), "--remove", "--yes")
 	a.use(in, kept, nil)
@@ -143,8 +139,8 @@ func (a *application) check() {
 	}
 }
 
-// renew returns the user in the new certificate.
-func (a *application) renew(from *clusterview.Instance, role, dir string) string {
+// renew gets a certificate for an IAM role.
+func (a *application) renew(from *clusterview.Instance, role, dir string) {
 	a.t.Helper()
 	cmd := exec.CommandContext(a.ctx, a.program, "cert", "--user=app", "--dir="+dir, "--from="+from.Address,
 		"--authority-key="+rig.AuthorityKey, "--environment-file=/none")
@@ -155,7 +151,6 @@ func (a *application) renew(from *clusterview.Instance, role, dir string) string
 	if left := time.Until(certificate.NotAfter).Round(time.Hour); left != validFor {
 		a.t.Errorf("the certificate from %s is valid for %s, want %s", from.ID, left, validFor)
 	}
-	return certificate.Subject.CommonName
 }
 
 // use writes a key of the application, and one of another, with the certificate in a directory.

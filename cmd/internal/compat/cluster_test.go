@@ -177,6 +177,34 @@ func (c *cluster) replaced(old *clusterview.View) *clusterview.View {
 	return c.settle()
 }
 
+// destroyAll terminates all instances without warning, and returns the cluster that replaces them.
+func (c *cluster) destroyAll() *clusterview.View {
+	c.t.Helper()
+	old := c.settle()
+	var ids []string
+	for _, in := range old.InService() {
+		ids = append(ids, in.ID)
+	}
+	must(c.t, c.Destroy(c.ctx, ids...))
+	return c.replaced(old)
+}
+
+// revert undoes a write with a program. It passes the words that another machine sends to an instance.
+func (c *cluster) revert(program string, in *clusterview.Instance) {
+	c.t.Helper()
+	client := c.client(in)
+	put, err := client.Put(c.ctx, "mistake", "1")
+	must(c.t, err)
+	c.archived()
+	out := c.run(program, in, "revert", fmt.Sprint("--keep-after=", put.Header.Revision), "--prefix=mistake",
+		fmt.Sprint("--revision=", put.Header.Revision-1), "--yes")
+	got, err := client.Get(c.ctx, "mistake")
+	must(c.t, err)
+	if got.Count > 0 {
+		c.t.Errorf("%s has not reverted the write:\n%s", program, out)
+	}
+}
+
 // upgrade moves the cluster to etcd 3.7.
 func (c *cluster) upgrade() {
 	c.t.Helper()

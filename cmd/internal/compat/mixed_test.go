@@ -49,6 +49,11 @@ func TestMixedCluster_LosesNoWrite(t *testing.T) {
 	c.install(leader, released)
 	c.install(leader, current)
 
+	t.Log("each version reverts a write")
+	for _, program := range []string{released, current} {
+		c.revert(program, c.running(program))
+	}
+
 	t.Log("each version verifies the archive that both wrote")
 	c.stopWriting()
 	c.archiveIsOneChain()
@@ -217,15 +222,9 @@ func (c *mixed) archiveIsOneChain() {
 // loseAll terminates all instances without warning. Their replacements run a program.
 func (c *mixed) loseAll(program string) {
 	c.t.Helper()
-	old := c.settle()
-	before := c.revision(old)
-	var ids []string
-	for _, in := range old.InService() {
-		ids = append(ids, in.ID)
-	}
+	before := c.revision(c.settle())
 	c.launches(program)
-	must(c.t, c.Destroy(c.ctx, ids...))
-	next := c.replaced(old)
+	next := c.destroyAll()
 	c.hasEveryWrite(next)
 	const unarchived = 10_000 // writes that clients could have seen beyond the restored data
 	if after := c.revision(next); after < before+unarchived {

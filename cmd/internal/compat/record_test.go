@@ -18,7 +18,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcd-appliance/etcd-appliance/effects"
+	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/clusterview"
+	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
+	"github.com/etcd-appliance/etcd-appliance/effects/kept"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
@@ -30,7 +33,9 @@ func TestRecord(t *testing.T) {
 	}
 	program := rigtest.Daemon(t)
 	c := &recorder{dir: t.TempDir()}
-	c.cluster = openCluster(t, program, rig.Options{EtcdArgs: []string{"--quota-backend-bytes=1073741824"}})
+	c.cluster = openCluster(t, program, rig.Options{
+		Args: []string{"--certificate-port=2382"}, EtcdArgs: []string{"--quota-backend-bytes=1073741824"},
+	})
 	stopClaims := c.watchClaim()
 	must(t, c.Launch(c.ctx, 3))
 
@@ -44,10 +49,13 @@ func TestRecord(t *testing.T) {
 	leader, _ := second.Leader()
 	c.change(&member, "second/")
 	stopKeys := c.watchKeys(&leader)
+	c.changeAccess(program, &member)
+	c.revert(program, &member)
 
 	c.force(&member) // keeps data with writes that the cluster lacks
 	member, _ = c.settle().Instance(member.ID)
 	c.copyDisk(&member, "voter")
+	c.endWithGroup(&member, second.ClusterIDs()[0])
 
 	client := c.client(&leader)
 	c.wait(func(*clusterview.View) error { // etcd refuses for 5 s after a member has joined
@@ -60,8 +68,12 @@ func TestRecord(t *testing.T) {
 
 	c.upgrade()
 	c.change(&leader, "upgraded/")
-	c.save("claims", stopClaims())
 	c.save("keys", stopKeys())
+
+	leader, _ = c.destroyAll().Leader() // leaves the notice of a loss
+	c.change(&leader, "third/")
+	c.waitForNotice(archive.Loss{Cluster: second.ClusterIDs()[0]}.Name())
+	c.save("claims", stopClaims())
 	c.copyArchive()
 	// The logs of etcd are mostly holes. Private keys do not belong in a repository.
 	output(t, exec.Command("tar", "--sparse", "--owner=0", "--group=0", "--exclude=*.tmp", "--exclude=etcd.log",
@@ -93,6 +105,46 @@ func (c *recorder) change(in *clusterview.Instance, prefix string) {
 		must(c.t, err)
 		c.archived()
 	}
+}
+
+// changeAccess admits two applications, takes a prefix from one, and dismisses the other.
+func (c *recorder) changeAccess(program string, in *clusterview.Instance) {
+	app := []string{"admit", "app", "--yes", "--prefix=/app/", "--role=" + iamRole("app")}
+	c.run(program, in, append(app, "--prefix=/old/", "--max-size=1MiB", "--valid-for="+validFor.String())...)
+	(&application{cluster: c.cluster, program: program}).renew(in, "app", c.t.TempDir())
+	c.run(program, in, app...)
+	for _, password := range []string{"--password", "--new-password"} {
+		c.run(program, in, "admit", "web", "--yes", "--prefix=/web/", password, "--dir="+c.t.TempDir())
+	}
+	c.run(program, in, "dismiss", "web", "--yes")
+}
+
+// endWithGroup stores what remains of a member whose group has ended: its disk, and the archive's
+// copy of that volume. It calls the product's writers, because the rig has no volumes to attach.
+func (c *recorder) endWithGroup(in *clusterview.Instance, cluster uint64) {
+	c.copyDisk(in, "ended")
+	root := filepath.Join(c.dir, "disks", "ended")
+	disk, err := datadir.New(root)
+	must(c.t, err)
+	must(c.t, disk.RecordStop(false, true))
+
+	temp := func() (archive.File, error) { return archive.TempFile(c.t.TempDir()) }
+	config := &archive.Config{Store: c.store(), Clock: archive.SystemClock{}, Temp: temp}
+	description := archive.VolumeCopy{
+		Cluster: archive.ClusterID(cluster), Instance: in.ID, Term: 2, Index: 3, Voters: []string{in.ID}, Size: 4,
+	}
+	pack := func(to io.Writer) error { return kept.Pack(filepath.Join(root, "etcd"), to) }
+	must(c.t, archive.StoreVolumeCopy(c.ctx, config, description, copiedVolume, pack))
+}
+
+func (c *recorder) waitForNotice(name string) {
+	c.wait(func(*clusterview.View) error {
+		notices, err := archive.Notices(c.ctx, c.store())
+		if !slices.Contains(notices, name) {
+			return errors.Join(fmt.Errorf("the archive has the notices %q, want %s", notices, name), err)
+		}
+		return nil
+	})
 }
 
 // force runs the server of a member with --force-new-cluster for a moment, and writes to it.

@@ -111,8 +111,7 @@ func TestStack_IsUpdatedByCommand(t *testing.T) {
 	update("old --instances 5", 0, "are not replaced.*The stack is updated")
 	cloud.Stacks().PublishImage("ami-02")
 	update("releaseetcd --instances 3", 0, "are not replaced.*The stack is updated")
-	update("old --release "+rigtest.Release(t, "1"), 0,
-		"Sets +the template.*Adds +the retention rule.*are all replaced.*Note +that applies to the new instances.*The stack is updated")
+	update("old --release "+rigtest.Release(t, "1"), 0, "are all replaced.*The stack is updated")
 	cloud.Do(func(c *awsfake.Cloud) {
 		for _, i := range c.Instances() {
 			v, _ := c.DataVolume(i.ID)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +25,9 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/datadir"
 	"github.com/etcd-appliance/etcd-appliance/effects/etcdproc"
+	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/issued"
+	"github.com/etcd-appliance/etcd-appliance/effects/kept"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -68,6 +73,9 @@ func readStored(t *testing.T, release string) []string {
 	r.claims()
 	r.keys()
 	r.archive()
+	r.access()
+	r.losses()
+	r.volumes()
 	return r.lines
 }
 
@@ -224,6 +232,11 @@ func (r *reader) keys() {
 			r.add(fmt.Sprintf("key %d: %s", n, name), effects.ParseHistory(key))
 		case effects.JoinLockKey:
 			r.add(fmt.Sprintf("key %d: %s", n, name), value)
+		default:
+			if strings.HasPrefix(name, issued.Prefix) {
+				certificates := issued.In([]issued.Stored{{Key: name, Value: value}}, time.Time{})
+				r.add(fmt.Sprintf("key %d: %s", n, name), certificates)
+			}
 		}
 	}
 }
@@ -267,6 +280,88 @@ func (r *reader) archive() {
 	}
 }
 
+// access describes the removals, and the applications in each cluster's copy of users and roles.
+func (r *reader) access() {
+	removals, err := archive.Removals(r.t.Context(), r.store())
+	must(r.t, err)
+	r.add("access: Removals", removals.Removals())
+	for _, cluster := range r.clusters() {
+		copied, err := archive.CopiedAccess(r.t.Context(), r.store(), cluster)
+		must(r.t, err)
+		if copied == nil {
+			continue
+		}
+		state := grants.State{Users: map[string][]string{}, Roles: map[string][]grants.Permission{}}
+		for user := range copied.Users() {
+			state.Users[user] = nil
+		}
+		for role := range copied.Roles() {
+			state.Roles[role] = nil
+		}
+		what := fmt.Sprintf("access of %x: ", cluster)
+		r.add(what+"Revision", copied.Revision())
+		r.add(what+"Applications", state.Applications())
+		r.add(what+"Removals", state.Records().Removals())
+	}
+}
+
+// losses describes the notices. It also shows what each cluster's final states prove: with them, a
+// successor that has every revision gets a proof instead of a notice.
+func (r *reader) losses() {
+	ctx := r.t.Context()
+	notices, err := archive.Notices(ctx, r.store())
+	must(r.t, err)
+	r.add("notices", notices)
+	for _, name := range notices {
+		if archive.IsLoss(name) {
+			loss, err := archive.ReadLoss(ctx, r.store(), name)
+			must(r.t, err)
+			r.add("notice "+name+": Loss", loss)
+		}
+	}
+	for _, cluster := range r.clusters() {
+		store := &creations{Store: r.store()}
+		successor := archive.Successor{Cluster: 1, Revision: math.MaxInt64}
+		must(r.t, archive.NoteLosses(ctx, store, []uint64{cluster}, successor))
+		r.add(fmt.Sprintf("successor of %x: creates", cluster), store.names)
+	}
+}
+
+// creations is a store that only notes the names of new objects.
+type creations struct {
+	archive.Store
+	names []string
+}
+
+func (c *creations) Create(_ context.Context, name string, _ archive.Content) error {
+	c.names = append(c.names, name)
+	return nil
+}
+
+// copiedVolume is the volume of which TestRecord stores a copy.
+const copiedVolume = "vol-0123456789abcdef0"
+
+// volumes describes the members' volumes, and the keys in the copy of one.
+func (r *reader) volumes() {
+	ctx := r.t.Context()
+	recorded, err := archive.RecordedVolumes(ctx, r.store())
+	must(r.t, err)
+	r.add("volumes: Recorded", recorded)
+	copies, err := archive.VolumeCopies(ctx, r.store(), copiedVolume)
+	must(r.t, err)
+	r.add("volumes: Copies", copies)
+	for _, c := range copies {
+		ofCluster, err := archive.VolumeCopies(ctx, r.store(), c.Cluster)
+		must(r.t, err)
+		r.add("volumes: copies of "+c.Cluster, len(ofCluster))
+		packed, err := r.store().Get(ctx, c.Object)
+		must(r.t, err)
+		dir := r.t.TempDir()
+		must(r.t, errors.Join(kept.Unpack(packed, dir), packed.Close()))
+		r.database("volumes: keys of "+c.Object, filepath.Join(dir, "member", "snap", "db"))
+	}
+}
+
 // directory is an [archive.Store] that can only be read.
 type directory struct{ fs.FS }
 
@@ -281,16 +376,18 @@ func (d directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
 }
 
 func (d directory) List(_ context.Context, prefix, after, before string) (list []archive.Object, err error) {
-	names, err := fs.Glob(d, "*/*/*")
-	for _, name := range names {
-		if strings.HasPrefix(name, prefix) && name > after && (before == "" || name < before) {
-			info, err := fs.Stat(d, name)
-			if err != nil {
-				return nil, err
-			}
+	err = fs.WalkDir(d, ".", func(name string, entry fs.DirEntry, err error) error {
+		isInRange := name > after && (before == "" || name < before)
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil && isInRange && strings.HasPrefix(name, prefix) {
 			list = append(list, archive.Object{Name: name, Size: info.Size()})
 		}
-	}
+		return err
+	})
+	slices.SortFunc(list, func(a, b archive.Object) int { return strings.Compare(a.Name, b.Name) })
 	return list, err
 }
 
@@ -302,9 +399,11 @@ func (d directory) Page(ctx context.Context, prefix, after, before string) ([]ar
 func (directory) IsSequential() bool { return false }
 
 func (d directory) Folders(context.Context) ([]string, error) {
-	names, err := fs.Glob(d, "*/*")
+	snapshots, err := fs.Glob(d, "snapshot/*")
+	events, eventsErr := fs.Glob(d, "events/*")
+	names := append(snapshots, events...)
 	for i := range names {
 		names[i] = filepath.Base(names[i])
 	}
-	return slices.Compact(slices.Sorted(slices.Values(names))), err
+	return slices.Compact(slices.Sorted(slices.Values(names))), errors.Join(err, eventsErr)
 }

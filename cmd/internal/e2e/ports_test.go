@@ -14,7 +14,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
-// launchTemplate starts each instance with the program and the flags of the time of its launch.
+// launchTemplate starts each instance with the flags of the time of its launch.
 const launchTemplate = `#!/bin/sh -e
 for arg; do
 	[ "$flag" != --data-dir ] || own=$arg.launched
@@ -23,24 +23,22 @@ done
 [ -n "$own" ] || exec %[1]s "$@"
 [ -e "$own" ] || cp %[2]s "$own"
 . "$own"
-exec $program "$@" $flags
+exec %[1]s "$@" $flags
 `
 
-// updatedCluster is a cluster of the previous release whose instances an update replaces.
+// updatedCluster is a cluster with a shared client port, whose instances an update replaces.
 type updatedCluster struct {
 	*neighbour
 	template string
 }
 
-func startPrevious(ctx context.Context, t *testing.T) *updatedCluster {
+func startWithSharedPort(ctx context.Context, t *testing.T) *updatedCluster {
 	t.Helper()
-	commit, err := os.ReadFile(checkout + "/cmd/internal/compat/testdata/previous")
-	previous, pathErr := filepath.Abs(filepath.Join(checkout, ".cache/released", strings.TrimSpace(string(commit)), "etcd-appliance"))
 	dir := t.TempDir()
 	daemon, template := filepath.Join(dir, "daemon"), filepath.Join(dir, "template")
-	if err := errors.Join(err, pathErr,
+	if err := errors.Join(
 		os.WriteFile(daemon, fmt.Appendf(nil, launchTemplate, rigtest.Daemon(t), template), 0o755),
-		os.WriteFile(template, []byte("program="+previous), 0o644),
+		os.WriteFile(template, []byte("flags=--separate-ports=off"), 0o644),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +51,7 @@ func startPrevious(ctx context.Context, t *testing.T) *updatedCluster {
 // update replaces all instances, one at a time.
 func (u *updatedCluster) update(flags string) {
 	u.t.Helper()
-	u.must(os.WriteFile(u.template, []byte("program="+rigtest.Daemon(u.t)+" flags="+flags), 0o644))
+	u.must(os.WriteFile(u.template, []byte("flags="+flags), 0o644))
 	for _, old := range u.Latest().InService() {
 		u.must(u.Terminate(u.ctx, old.ID))
 		u.settles(func(v *clusterview.View) error {
@@ -82,7 +80,7 @@ func TestPorts_AreSeparatedUnderPatroni(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
 	needsRoot(t, "patroni", "setpriv", "curl")
-	u := startPrevious(ctx, t)
+	u := startWithSharedPort(ctx, t)
 	u.follow("Patroni")
 	const suffix = "  srv_suffix: http\n"
 	u.blocks[0] = strings.Replace(u.blocks[0], suffix, "", 1)
@@ -91,7 +89,6 @@ func TestPorts_AreSeparatedUnderPatroni(t *testing.T) {
 	u.run(write)
 	stop := interruptions(ctx, func(context.Context) error { return u.shell(write).Run() })
 
-	u.update("")
 	u.servesHTTP(2379, true)
 	u.servesHTTP(2383, true)
 	u.awaitsNote(true)
