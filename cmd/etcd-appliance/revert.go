@@ -61,17 +61,9 @@ as --at 10m starts a new revert.`,
 	}, command.Spec{
 		Needs: command.Members, Credentials: command.Instance, Changes: command.NoPrompt, Resumes: true, Prints: command.Data, HasName: command.NameUnlessURL,
 		When: func(c *command.Call, spec *command.Spec) {
-			flags := c.Command.Flags()
-			if r.Apply && c.Flag("json") == "true" {
-				_ = flags.Set("yes", "true") // the flag exists
-			}
-			isDryRun := c.Flag("dry-run") == "true" || c.Flag("json") == "true" && c.Flag("yes") != "true"
-			switch {
-			case isDryRun:
-			case c.Flag("yes") == "true":
-				_ = flags.Set("apply", "true") // every release knows this one
-			case !r.Apply:
-				spec.Changes = command.Nothing // a preview is not recorded
+			isPreview := c.Flag("yes") != "true" && c.Flag("dry-run") != "true" && c.Flag("json") != "true"
+			if isPreview {
+				spec.Changes = command.Nothing // a preview is not recorded, and resumes nothing
 			}
 		},
 	}, func(ctx context.Context, c *command.Call) error {
@@ -88,7 +80,7 @@ as --at 10m starts a new revert.`,
 			return err
 		}
 		c.Note("%s, and the archive in %s", etcd, cluster.ArchiveURL(store))
-		r.Target.Time, r.At, r.Apply = at.Time, at.String(), r.Apply && !c.DryRun
+		r.Target.Time, r.At, r.Apply = at.Time, at.String(), c.Yes
 		r.UntilText = until.String()
 		r.UntilNow = until.IsNow()
 		if !r.UntilNow {
@@ -103,7 +95,6 @@ as --at 10m starts a new revert.`,
 	until.Add(flags, "until", "")
 	flags.Lookup("until").Usage = "undo the changes up to and including this second, and keep later ones; a time as for --at, or now"
 	flags.Var((*ui.Revision)(&r.Target.Revision), "revision", "go back to the values at this `revision`, instead of --at")
-	flags.BoolVar(&r.Apply, "apply", false, "the same as --yes")
 	flags.Lookup("yes").Usage = "apply the changes, instead of showing a preview"
 	flags.BoolVar(&r.NoDelete, "no-delete", false, "keep keys created after --at")
 	flags.BoolVar(&r.OnlyDeleted, "only-deleted", false, "bring back deleted keys, and change no key that exists")

@@ -121,7 +121,8 @@ func TestStack_NameIsEnough(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(ctx, t, func() error { return fromLaptop(ctx, t, r, "status", 1, "^No current status") })
-	expect("events --since 1h", 0, `(?s)leads cluster.*ended: revert --apply --at 1s, by \S.*admin/ada.*failed: recover.*canceled: drill`)
+	expect("events --since 1h", 0,
+		`(?s)leads cluster.*ended: revert --yes --at 1s, by \S.*admin/ada.*failed: recover.*canceled: drill`)
 	_, streams := r.Cloud.LogGroup("eu-central-1", r.LogGroup())
 	if leak := regexp.MustCompile(`.{0,200}SECRET`).FindString(fmt.Sprint(streams)); leak != "" || !strings.Contains(fmt.Sprint(streams[first.ID]), "request stats") {
 		t.Errorf("CloudWatch has user data (%s), or lacks the log of etcd", leak)

@@ -33,7 +33,10 @@ func call(t *testing.T, spec Spec, line string) (c *Call) {
 
 func TestSend_RefusesWhatOnlyThisMachineHas(t *testing.T) {
 	for _, c := range []struct{ typed, sent, refusal string }{
-		{typed: "--stack prod --instance i-a --profile p --prefix a,b --prefix c --at 10m --yes", sent: "revert --at=10m --prefix=a,b --prefix=c"},
+		{
+			typed: "--stack prod --instance i-a --profile p --prefix a,b --prefix c --at 10m --yes",
+			sent:  "revert --at=10m --prefix=a,b --prefix=c --yes",
+		},
 		{typed: "--json --dry-run -- -name", sent: "revert --dry-run -- -name"},
 		{typed: "--user root:secret", sent: "revert --user=root:secret"},
 		{typed: "--user root", sent: "revert --user=root", refusal: "password"},
