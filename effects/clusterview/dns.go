@@ -42,6 +42,16 @@ func (v *View) DNSRight() error {
 	if got := v.DNS.A; !sameSet(got, addresses) {
 		return fmt.Errorf("the A records are %v, the members are %v", got, addresses)
 	}
+	lists := func(service string, port int) error {
+		var want []string
+		for _, address := range addresses {
+			want = append(want, net.JoinHostPort(address, strconv.Itoa(port)))
+		}
+		if got := v.DNS.SRV[service]; !sameSet(got, want) {
+			return fmt.Errorf("the SRV records of %s resolve to %v, the members are %v", service, got, want)
+		}
+		return nil
+	}
 	for _, s := range services {
 		port := v.ClientPort
 		if s.Peers {
@@ -51,35 +61,17 @@ func (v *View) DNSRight() error {
 		if s.Name != "_etcd" && v.overTLS(port) {
 			used, unused = unused, used
 		}
-		if err := v.listsMembers(used, port); err != nil {
+		if err := lists(used, port); err != nil {
 			return err
 		}
 		if got := v.DNS.SRV[unused]; len(got) > 0 {
 			return fmt.Errorf("unexpected SRV records of %s: %v", unused, got)
 		}
 	}
-	return nil
-}
-
-// HTTPRecordRight is [View.DNSRight] for the record of HTTP clients. It is no part of [View.Settled],
-// because the daemons do not wait for that record: not every leader can publish it.
-func (v *View) HTTPRecordRight() error {
 	if len(v.DNS.SRV[httpService]) == 0 {
 		return nil
 	}
-	return v.listsMembers(httpService, states.HTTPPortOf(v.ClientPort))
-}
-
-// listsMembers returns an error unless the SRV records of a service list exactly the members, with a port.
-func (v *View) listsMembers(service string, port int) error {
-	var want []string
-	for _, i := range v.InService() {
-		want = append(want, net.JoinHostPort(i.Address, strconv.Itoa(port)))
-	}
-	if got := v.DNS.SRV[service]; !sameSet(got, want) {
-		return fmt.Errorf("the SRV records of %s resolve to %v, the members are %v", service, got, want)
-	}
-	return nil
+	return lists(httpService, states.HTTPPortOf(v.ClientPort))
 }
 
 // overTLS reports whether a member has only an https URL with this port. While a cluster moves to TLS, clients can use both.

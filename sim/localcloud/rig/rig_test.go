@@ -3,7 +3,6 @@ package rig_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -183,10 +182,6 @@ func wrongDNSIsNoticed(ctx context.Context, t *testing.T, r *rig.Rig) {
 			t.Fatal(err)
 		}
 	}
-	check := func() error {
-		v := r.Look(ctx)
-		return errors.Join(v.DNSRight(), v.HTTPRecordRight())
-	}
 	changed := 0
 	for _, set := range all.ResourceRecordSets {
 		if len(set.ResourceRecords) != 3 {
@@ -196,12 +191,12 @@ func wrongDNSIsNoticed(ctx context.Context, t *testing.T, r *rig.Rig) {
 		fewer := set
 		fewer.ResourceRecords = set.ResourceRecords[:2]
 		upsert(fewer)
-		if check() == nil {
+		if v := r.Look(ctx); v.DNSRight() == nil {
 			t.Errorf("a value missing from %s %s is not noticed", set.Type, *set.Name)
 		}
 		upsert(set)
-		if err := check(); err != nil {
-			t.Errorf("%s %s is right again, and that is not noticed: %v", set.Type, *set.Name, err)
+		if v := r.Look(ctx); v.DNSRight() != nil {
+			t.Errorf("%s %s is right again, and that is not noticed: %v", set.Type, *set.Name, v.DNSRight())
 		}
 	}
 	if changed != 5 {

@@ -1,7 +1,6 @@
 package roll
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -100,7 +99,7 @@ func (p *Picture) remark(i *clusterview.Instance, to states.MinorVersion) string
 }
 
 func (p *Picture) dns() string {
-	if err := cmp.Or(p.DNSRight(), p.HTTPRecordRight()); err != nil {
+	if err := p.DNSRight(); err != nil {
 		return err.Error()
 	}
 	return "correct: " + strings.Join(p.DNS.A, " ")
