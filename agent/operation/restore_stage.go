@@ -46,8 +46,7 @@ func (r *restoration) stage(ctx context.Context, p *Plan) error {
 	if s.plan != nil {
 		p.Missing = append(p.Missing, s.plan.Missing()...)
 	}
-	// An earlier release would stop the cluster and not find the data, serve it before the approval,
-	// or bring back its users.
+	// A daemon of another release could stop the cluster, and then misread the staged data.
 	if r.daemon.Mismatch != "" {
 		return refuse(r.daemon.Mismatch, "restart the daemon with this version, or use the daemon's binary")
 	}

@@ -228,7 +228,7 @@ func TestRestore_ChangesNothing(t *testing.T) {
 	}
 }
 
-// An earlier daemon would serve the data before its approval, and with its old users.
+// A daemon of another release could misread the staged data.
 func TestRestore_NeedsItsOwnDaemon(t *testing.T) {
 	d := newDesk(t)
 	d.daemon.Mismatch = "the daemon has version 1"

@@ -93,7 +93,7 @@ func (k *keptData) listVolumes(ctx context.Context, c *command.Call, items []kep
 		notices = append(notices, item.notice)
 	}
 	volumes, err := f.List(ctx, notices)
-	if cluster.IsDenied(err) { // the policy of an earlier release lacks the permission
+	if cluster.IsDenied(err) { // an account may deny the Recycle Bin, and the other data is still listed
 		c.Note("warning: volumes are not listed: %v", err)
 		return nil, nil
 	}

@@ -34,7 +34,7 @@ func plotSince(ctx context.Context, c *command.Call, since time.Time) error {
 	span := trend.SpanOf(since, now, trend.TextColumns)
 	minutes, err := group.Minutes(ctx, span.From())
 	if errors.Is(err, cloudwatch.ErrNothing) && c.Stack != nil && c.Stack.Group != "" {
-		return cli.WithHint(errors.New("no daemon has sent a sample yet"), "check again in a minute; a cluster of an earlier release needs etcd-appliance update --release self")
+		return cli.WithHint(errors.New("no daemon has sent a sample yet"), "check again in a minute")
 	}
 	if err != nil {
 		return c.ExplainLog(err)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
-	"github.com/etcd-appliance/etcd-appliance/docs"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -261,8 +260,8 @@ func (c *Config) CheckClaimStore() error {
 		return nil
 	}
 	return cli.WithHint(errors.New("no hosted zone or bucket specified: one of them stores the claim, which prevents a second cluster"),
-		"set --hosted-zone (ETCD_APPLIANCE_HOSTED_ZONE) or --bucket (ETCD_APPLIANCE_BUCKET), the same for the whole cluster; "+
-			"if it already runs without them, see "+docs.Pages+"upgrading.md#add-a-claim-to-a-running-cluster")
+		"set --hosted-zone (ETCD_APPLIANCE_HOSTED_ZONE) or --bucket (ETCD_APPLIANCE_BUCKET), "+
+			"the same for the whole cluster")
 }
 
 // FindServer returns an error if the wanted server is not installed. Without a wanted version it selects the only installed one.

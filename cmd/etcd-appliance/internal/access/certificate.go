@@ -284,8 +284,8 @@ func (f *Certificate) sign(ctx context.Context, c *config.Config, public crypto.
 	return certificate, ca, nil
 }
 
-// explainDenial says how a machine that may not sign gets certificates. Timers of earlier releases
-// try to, but a stack's key policy names only its instances and one operator.
+// explainDenial says how a machine that may not sign gets certificates. A stack's key policy names
+// only its instances and one operator.
 func (f *Certificate) explainDenial(ctx context.Context, c *config.Config, err error) error {
 	operation, isAWS := errors.AsType[*smithy.OperationError](err)
 	answer, isAnswer := errors.AsType[smithy.APIError](err)
@@ -300,7 +300,8 @@ func (f *Certificate) explainDenial(ctx context.Context, c *config.Config, err e
 		words = cmp.Or(f.User, "NAME") + " --prefix PREFIX --no-user"
 	}
 	return cli.WithHint(err, fmt.Sprintf("only the cluster's instances and its operator may sign. To let this machine renew with its own IAM role, have the operator run\n"+
-		"  etcd-appliance admit %s %s --role %s\nand then run the step that it prints on this machine, with --dir %s. That replaces the timer",
+		"  etcd-appliance admit %s %s --role %s\n"+
+		"and then run the step that it prints on this machine, with --dir %s",
 		cli.Quote(cmp.Or(c.ClusterName, "CLUSTER")), words, ownRole(ctx), cli.Quote(f.Dir)))
 }
 

@@ -76,7 +76,7 @@ func (s *Session) showAccess(k *stack) {
 	p := k.parameters
 	s.outputEndpoints(k)
 	s.say("Clients in %s connect to %s", p.clients(), k.output("Endpoint"))
-	if http := k.output("HttpEndpoint"); http != "" && http != k.output("Endpoint") {
+	if http := k.output("HttpEndpoint"); http != k.output("Endpoint") {
 		s.say("Clients that use HTTP and not gRPC connect to %s", http)
 	}
 	if s.isPart {
@@ -101,7 +101,7 @@ func (s *Session) showAccess(k *stack) {
 
 func (s *Session) outputEndpoints(k *stack) {
 	s.Output("endpoint", k.output("Endpoint"))
-	if http := k.output("HttpEndpoint"); http != "" && http != k.output("Endpoint") {
+	if http := k.output("HttpEndpoint"); http != k.output("Endpoint") {
 		s.Output("http_endpoint", http)
 	}
 }

@@ -100,16 +100,10 @@ func (s *Session) countRules(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
-// describeBin shows another fate of the volumes. The update that brings the parameter also brings the
-// volumes' tag, so it replaces every instance. An untagged volume then ends while a quorum has its
-// writes.
+// describeBin shows another fate of the volumes.
 func (u *update) describeBin() {
-	if !u.changed(paramKeepVolumesDays) {
-		return
-	}
-	u.Show("Volumes", "%s", u.parameters.volumesFate())
-	if _, isTagged := u.stack.parameters[paramKeepVolumesDays]; !isTagged && u.parameters.keepsVolumes() > 0 {
-		u.Show("Note", "that applies to the new instances. The volumes of the current ones are deleted with them")
+	if u.changed(paramKeepVolumesDays) {
+		u.Show("Volumes", "%s", u.parameters.volumesFate())
 	}
 }
 

@@ -44,13 +44,10 @@ func (u *update) warnOfLostClients(context.Context) error {
 	return nil
 }
 
-// checkPorts refuses to separate the ports before clients could move, and says who must have moved.
+// checkPorts says which clients must have moved before the ports are separated.
 func (u *update) checkPorts(context.Context) error {
 	if !u.changed(paramSeparatePorts) || u.parameters[paramSeparatePorts] != "on" {
 		return nil
-	}
-	if _, hasHTTPPort := u.stack.parameters[paramSeparatePorts]; !hasHTTPPort {
-		return u.object("update to this release first, and move the HTTP clients to port 2383", "the members have no port for HTTP clients yet")
 	}
 	if u.parameters[paramTLS] != "on" {
 		return refuse("leave it out", "without TLS, %s gains nothing", paramSeparatePorts)

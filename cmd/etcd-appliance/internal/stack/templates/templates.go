@@ -365,7 +365,7 @@ func (v Values) environment() []string {
 		"ETCD_APPLIANCE_SIGNAL_STACK=" + v.SignalStack,
 		"ETCD_APPLIANCE_STATUS_ADDRESS=" + v.StatusAddress,
 	}
-	if v.Authentication == Off { // an earlier release would warn of the variable
+	if v.Authentication == Off { // the default adds no line, because other user data replaces every instance
 		lines = append(lines, "ETCD_APPLIANCE_AUTHENTICATION=false")
 	}
 	return append(lines, v.Settings) // the last value of a variable counts

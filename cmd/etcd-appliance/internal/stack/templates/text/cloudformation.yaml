@@ -634,8 +634,7 @@ Resources:
       HealthCheckProtocol: HTTP
       HealthCheckPort: "2381"
       HealthCheckPath: /takes-clients
-      # A daemon that lacks the path keeps its clients until an update has replaced it.
-      Matcher: {HttpCode: "200,404"}
+      Matcher: {HttpCode: "200"}
       HealthCheckIntervalSeconds: 5
       HealthCheckTimeoutSeconds: 3
       HealthyThresholdCount: 2
@@ -664,7 +663,7 @@ Resources:
       HealthCheckProtocol: HTTP
       HealthCheckPort: "2381"
       HealthCheckPath: /takes-clients
-      Matcher: {HttpCode: "200,404"}
+      Matcher: {HttpCode: "200"}
       HealthCheckIntervalSeconds: 5
       HealthCheckTimeoutSeconds: 3
       HealthyThresholdCount: 2

@@ -70,7 +70,7 @@ resource "aws_lb_target_group" "members" {
     protocol            = "HTTP"
     port                = 2381
     path                = "/takes-clients"
-    matcher             = "200,404" # a daemon that lacks the path keeps its clients until it is replaced
+    matcher             = "200"
     interval            = 5
     timeout             = 3
     healthy_threshold   = 2
