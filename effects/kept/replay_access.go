@@ -117,8 +117,7 @@ func (a *access) changeRole(in *pb.InternalRaftRequest) bool {
 		if !a.hasRole(role) || len(p.GetKey()) == 0 || !rangeOf(p.GetKey(), p.GetRangeEnd()).has(string(p.GetKey())) {
 			return false
 		}
-		a.revokePermission(role, p.GetKey(), p.GetRangeEnd())
-		a.roles[role] = append(a.roles[role], p)
+		a.grantPermission(role, p)
 	case in.AuthRoleRevokePermission != nil:
 		r := in.AuthRoleRevokePermission
 		return a.hasRole(r.GetRole()) && a.revokePermission(r.GetRole(), r.GetKey(), r.GetRangeEnd())
@@ -140,6 +139,20 @@ func (a *access) hasRole(name string) bool {
 
 func (a *access) revokeRole(name, role string) {
 	a.users[name] = slices.DeleteFunc(a.users[name], func(has string) bool { return has == role })
+}
+
+// grantPermission replaces only the first permission that starts at the same key, as etcd does. So
+// a role can have several permissions for one range.
+func (a *access) grantPermission(role string, p *authpb.Permission) {
+	byKey := func(x, y *authpb.Permission) int { return bytes.Compare(x.GetKey(), y.GetKey()) }
+	list := a.roles[role]
+	i, found := slices.BinarySearchFunc(list, p, byKey)
+	if found && bytes.Equal(list[i].GetRangeEnd(), p.GetRangeEnd()) {
+		list[i] = p
+		return
+	}
+	a.roles[role] = append(list, p)
+	slices.SortFunc(a.roles[role], byKey)
 }
 
 // revokePermission reports whether the role had a permission for exactly that range.
