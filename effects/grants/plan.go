@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"time"
@@ -115,8 +116,11 @@ func (p *Plan) setRole(app *Application, permissions []Permission) {
 	role := p.After.ownRole(app.User)
 	p.do(Change{Op: AddRole, Role: role})
 	current := p.After.Roles[role]
-	for _, wanted := range permissions { // etcd replaces a permission for the same range
-		if !slices.ContainsFunc(current, wanted.equal) {
+	for _, wanted := range permissions {
+		if wouldKeepOld(current, wanted) {
+			p.do(Change{Op: RevokePermission, Role: role, Permission: wanted})
+		}
+		if !slices.ContainsFunc(p.After.Roles[role], wanted.equal) {
 			p.do(Change{Op: GrantPermission, Role: role, Permission: wanted})
 		}
 	}
@@ -128,6 +132,15 @@ func (p *Plan) setRole(app *Application, permissions []Permission) {
 	p.do(Change{Op: AddUser, User: app.User})
 	p.setRoles(app.User, []string{role})
 	p.followUser(app.Name)
+}
+
+// wouldKeepOld reports whether a grant could leave another permission for the same range. etcd
+// replaces only the first of a role's permissions that start at one key (server/auth/store.go).
+func wouldKeepOld(current []Permission, wanted Permission) bool {
+	startsElsewhere := func(p Permission) bool { return !bytes.Equal(p.Key, wanted.Key) }
+	fromKey := slices.DeleteFunc(slices.Clone(current), startsElsewhere)
+	isOld := func(p Permission) bool { return p.hasRangeOf(wanted) && !p.equal(wanted) }
+	return len(fromKey) > 1 && slices.ContainsFunc(fromKey, isOld)
 }
 
 func (p *Plan) setRoles(user string, roles []string) {

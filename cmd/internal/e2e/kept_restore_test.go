@@ -20,13 +20,16 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/kept"
+	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/rig/rigtest"
 )
 
@@ -44,6 +47,29 @@ func newPowerCut(t *testing.T, version string, d *desk, args ...string) *powerCu
 	t.Helper()
 	f := &forks{t: t, version: version, port: twoPorts(t), aside: filepath.Join(t.TempDir(), "volume"), cluster: filepath.Join(t.TempDir(), "new")}
 	return &powerCut{forks: f, desk: d, t: t, old: startServer(t, rigtest.Server(t, version), f.port, f.aside, args...)}
+}
+
+// atDeskWithCloud also starts a local cloud, which has the bucket "bucket".
+func atDeskWithCloud(t *testing.T) *desk {
+	t.Helper()
+	cloud, err := localcloud.New(localcloud.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cloud.Close() })
+	const region = "eu-central-1"
+	d := newDesk(t)
+	d.env = append(d.env, cloud.Env("operator", "")...)
+	d.s3 = s3.New(s3.Options{
+		Region: region, BaseEndpoint: aws.String(cloud.URL()), UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider("operator", "none", ""),
+	})
+	place := &s3types.CreateBucketConfiguration{LocationConstraint: region}
+	bucket := &s3.CreateBucketInput{Bucket: new("bucket"), CreateBucketConfiguration: place}
+	if _, err := d.s3.CreateBucket(t.Context(), bucket); err != nil {
+		t.Fatal(err)
+	}
+	return d
 }
 
 func (o *powerCut) snapshot() []byte {
@@ -323,7 +349,7 @@ func TestKeptRestore_KeepsChangesDuringItsPrompt(t *testing.T) {
 func TestKeptRestore_ReadsCompactedDeletionsFromArchive(t *testing.T) {
 	t.Parallel()
 	const location = "s3://bucket/prod"
-	o := newPowerCut(t, "3.7", atDeskWithS3(t))
+	o := newPowerCut(t, "3.7", atDeskWithCloud(t))
 	for _, key := range []string{"k/stays", "k/changed", "k/old-write", "k/old-deletion", "k/job"} {
 		o.old.put(key, "0")
 	}
@@ -355,7 +381,7 @@ func (o *powerCut) store(name, content string) {
 
 func TestKeptRestore_EndsReportOnceNothingIsMissing(t *testing.T) {
 	t.Parallel()
-	o := newPowerCut(t, "3.7", atDeskWithS3(t))
+	o := newPowerCut(t, "3.7", atDeskWithCloud(t))
 	restored := o.old.do(clientv3.OpPut("k/old", "0"))
 	o.backUp()
 	r, err := o.old.Put(t.Context(), "k/a", "lost")
@@ -388,11 +414,12 @@ func TestKeptRestore_EndsReportOnceNothingIsMissing(t *testing.T) {
 	copyOf("a")
 	o.kept(cli.ExitOK, "diff", "has changes of 3 keys", "To write back 2 keys: etcd-appliance kept restore "+loss.Name())
 	o.kept(cli.ExitOK, "restore --yes --match k/a", "Wrote back 1 key ", "To write back 1 key")
-	o.kept(cli.ExitOK, "restore --yes", "Wrote back 1 key ", "There may be more: only 1 of 3 voters", "kept delete "+loss.Name())
+	o.kept(cli.ExitOK, "restore --yes", "Wrote back 1 key ", "There may be more: only 1 of 3 voters")
+	expectReport(true)
 	copyOf("b")
 	o.kept(cli.ExitOK, "restore --dry-run", "a real run clears")
 	expectReport(true)
-	o.kept(cli.ExitOK, "diff", "Cleared the report")
+	o.kept(cli.ExitOK, "restore --yes", "Cleared the report")
 	expectReport(false)
 	o.kept(cli.ExitOK, "restore --yes", "Nothing to write back (1 skipped)")
 	if got, want := cluster.contents(), map[string]string{"k/old": "0", "k/a": "lost", "k/b": "lost", "k/c": "new"}; !maps.Equal(got, want) {
@@ -404,7 +431,7 @@ func TestKeptRestore_EndsReportOnceNothingIsMissing(t *testing.T) {
 func TestKeptRestore_WritesBackHistoryFromArchive(t *testing.T) {
 	t.Parallel()
 	const location = "s3://bucket/prod"
-	o := newPowerCut(t, "3.7", atDeskWithS3(t))
+	o := newPowerCut(t, "3.7", atDeskWithCloud(t))
 	o.old.do(clientv3.OpPut("k/stays", "0"), clientv3.OpPut("k/changed", "0"), clientv3.OpPut("k/gone", "0"))
 	o.backUp()
 	o.archive(o.old, location)
