@@ -25,6 +25,7 @@ func (l *life) check() {
 	if ids := v.ClusterIDs(); len(ids) != 1 || ids[0] != l.cluster {
 		l.t.Fatalf("the clusters %x run, want %x", ids, l.cluster)
 	}
+	archived := l.beside(l.archiveAgrees)
 	l.usersWork(v)
 	writes := l.ledger.entries()
 	for _, in := range v.InService() {
@@ -33,11 +34,27 @@ func (l *life) check() {
 		}))
 		l.refusesStrangers(&in)
 	}
+	l.checkCredentials()
 	eventually(l.ctx, l.t, func() error { return l.informerAgrees(writes) })
 	eventually(l.ctx, l.t, func() error { return l.rounding.agrees(writes) })
 	l.statusAgrees(v)
+	archived()
 	lost := len(slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return !w.lost }))
 	l.t.Logf("each of %d members has %d acknowledged writes; %d more were announced as lost", l.size, len(writes)-lost, lost)
+}
+
+// beside starts something that mostly waits. The function that it returns waits for its success.
+func (l *life) beside(do func(context.Context) error) (wait func()) {
+	ctx, cancel := context.WithCancel(l.ctx)
+	var running sync.WaitGroup
+	var err error
+	running.Go(func() { err = do(ctx) })
+	l.t.Cleanup(func() { cancel(); running.Wait() })
+	return func() {
+		l.t.Helper()
+		running.Wait()
+		l.must(err)
+	}
 }
 
 // usersWork waits until each program has written again, or has seen a new value through its watch.
@@ -97,7 +114,15 @@ func rejects(ctx context.Context, address string, certificate *tls.Certificate) 
 	return nil
 }
 
-// statusAgrees checks status on each instance and from outside, and that the archive has the cluster's data.
+// archiveAgrees returns an error unless the archive gets the cluster's data.
+func (l *life) archiveAgrees(ctx context.Context) error {
+	if err := l.Archived(ctx); err != nil {
+		return err
+	}
+	return fromLaptop(ctx, l.t, l.Rig, "archive verify", cli.ExitOK, "the running cluster has the same data")
+}
+
+// statusAgrees checks status on each instance and from outside.
 func (l *life) statusAgrees(v *clusterview.View) {
 	l.t.Helper()
 	for _, in := range v.InService() {
@@ -107,8 +132,6 @@ func (l *life) statusAgrees(v *clusterview.View) {
 			return surveyIs(l.ctx, l.t, &in, cli.ExitOK, now, &leader)
 		})
 	}
-	l.must(l.Archived(l.ctx))
-	l.must(fromLaptop(l.ctx, l.t, l.Rig, "archive verify", cli.ExitOK, "the running cluster has the same data"))
 	eventually(l.ctx, l.t, func() error {
 		return fromLaptop(l.ctx, l.t, l.Rig, "status", cli.ExitOK, fmt.Sprintf(`^Healthy\. %d of %[1]d`, l.size))
 	})

@@ -31,7 +31,7 @@ type roundingWatcher struct {
 func (l *life) watchWithRounding() *roundingWatcher {
 	w, n := &roundingWatcher{}, l.neighbour
 	go func() {
-		for ; n.ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
+		for ; n.ctx.Err() == nil; time.Sleep(500 * time.Millisecond) {
 			if leader, found := n.Latest().Leader(); found {
 				_ = withClient(n.ctx, leader.Etcd.URL, n.Options().TLS, w.follow) // the next round continues
 			}

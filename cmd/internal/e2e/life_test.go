@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/acts"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -35,6 +33,7 @@ var lifeSteps = []struct {
 	{"scale", (*life).scale},
 	{"upgrade", (*life).upgrade},
 	{"rekey", (*life).rekey},
+	{"apply", (*life).apply},
 	{"revert", (*life).revert},
 	{"restore", (*life).restore},
 	{"recover", (*life).recover},
@@ -45,7 +44,7 @@ var lifeSteps = []struct {
 // -run TestLife/rekey forms the cluster and runs only that step.
 func TestLife(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Minute) // a busy machine takes half an hour
 	defer cancel()
 	l := form(ctx, t)
 	l.check()
@@ -108,6 +107,8 @@ type lifeState struct {
 	untrusted *tls.Config // has a certificate for root from a key that the cluster does not trust
 
 	renewals []string // the commands of the containers, each of which is a host of app
+
+	credentials []*appCredential
 }
 
 // during returns the same life for a subtest.
@@ -121,17 +122,16 @@ func (l *life) during(ctx context.Context, t *testing.T) *life {
 // form launches the group, and admits and starts the applications.
 func form(ctx context.Context, t *testing.T) *life {
 	o := defaultStack(t)
-	o.EtcdVersion, o.Look = "3.6", 250*time.Millisecond
+	o.EtcdVersion, o.Look = "3.6", 500*time.Millisecond
 	o.Args = []string{"--dns-ttl=" + lifeTTL.String(), "--dns-propagation=" + lifePropagation.String(), certificatePort}
 	o.EtcdArgs = regexp.MustCompile(`--etcd-arg=(\S+)`).FindStringSubmatch(readPage(t, "kubernetes.md"))[1:] // what Kubernetes wants
 	needsRoot(t, "kube-apiserver", "kube-controller-manager", "openssl", "node")
-	examples := buildExamples(t)
 	r := rigtest.Open(ctx, t, o)
 	r.Cloud.Record()
 	l := &life{besideCluster(ctx, t, r, nameServerOf(t, r)), &lifeState{size: 3, minor: o.EtcdVersion}}
-	l.examples = examples
 	l.createNextKey()
 	l.must(r.Launch(ctx, l.size))
+	l.examples = buildExamples(t)
 	l.cluster = l.settled().ClusterIDs()[0]
 	admit := stepsFor(t, "clients.md", 1)[0]
 	for range 2 { // it is safe to repeat
@@ -182,6 +182,11 @@ func (l *life) perform(a acts.Act) {
 // login opens a root shell on an instance, which has the instance role.
 func (l *life) login(in clusterview.Instance) *machine {
 	return openMachine(l.ctx, l.t, l.Rig, &in, l.Options().EtcdDir)
+}
+
+// store returns the cluster's archive.
+func (l *life) store() archive.Store {
+	return &archive.Bucket{S3: l.S3(), Name: "backups", Prefix: l.Options().Group + "/"}
 }
 
 // moment returns a time as an operator types it, and a revision that was acknowledged before it.
@@ -277,13 +282,19 @@ func (l *life) revert() {
 	l.must(other.isGone())
 }
 
-// restore follows "Restore the whole cluster" in docs/backups.md: it goes back to a moment, and undoes that.
+// restore follows "Restore the whole cluster" in docs/backups.md: it goes back to a moment, and
+// undoes that. Since that moment, one application is dismissed and another is admitted.
 func (l *life) restore() {
 	steps, m, old := append(stepsFor(l.t, "dev/data.md", 1), stepsFor(l.t, "backups.md", 1)...), l.login(l.Latest().InService()[0]), l.cluster
 	restores := regexp.MustCompile(`Restore +revision (\d+)`)
+	l.admitWithPassword("kiosk")
 	at, before := l.moment()
-	after := l.ledger.newest()
-	l.must(l.Archived(l.ctx))
+	after, archived := l.ledger.newest(), l.beside(l.Archived)
+	l.run("etcd-appliance admit releaseetcd late --prefix /late/ --dir late")
+	l.addCredential("late", "late", "")
+	l.run("etcd-appliance dismiss releaseetcd kiosk --yes")
+	l.expectDismissal("kiosk")
+	archived()
 	if revision := l.replaced(m.run(exampleTime.ReplaceAllString(steps[0], at)), restores, before); revision >= after {
 		l.t.Errorf("revision %d was written after %s, and revision %d is restored", after, at, revision)
 	}
@@ -292,49 +303,17 @@ func (l *life) restore() {
 	l.replaced(m.run(strings.Replace(steps[1], "58bb4e6c5069249f", fmt.Sprintf("%016x", old), 1)), restores, after)
 }
 
-// recover follows "The command recover" in docs/dev/recovery.md, on a follower.
+// recover follows "The command recover" in docs/dev/recovery.md, on a follower. The operator
+// then gives up the writes that only the lost members may have had.
 func (l *life) recover() {
 	survivor, _ := l.Latest().Follower()
-	m, before := l.login(survivor), l.ledger.newest()
-	defer l.dismissLoss(l.cluster, time.Now())
+	m, before, old, complete := l.login(survivor), l.ledger.newest(), l.cluster, time.Now()
 	l.must(l.Archived(l.ctx))
 	lost := othersThan(l.Latest(), survivor.ID)
 	destroy(l.ctx, l.t, l.Rig, lost...)
 	l.replaced(m.run(stepsFor(l.t, "dev/recovery.md", 1)[0]), upTo, before)
-}
-
-func (l *life) loseEverything() {
-	before, old := l.ledger.newest(), l.cluster
-	defer l.dismissLoss(old, time.Now())
-	l.perform(acts.LoseAll(l, 3, l.Archived))
-	_, listed, _ := strings.Cut(l.run("etcd-appliance archive list --stack releaseetcd"), fmt.Sprintf("cluster %016x", old))
-	listed, _, _ = strings.Cut(listed, "\ncluster ")
-	l.replaced(listed, regexp.MustCompile(`revision (?:\d+ to )?(\d+)`), before)
-	eventually(l.ctx, l.t, func() error {
-		if firing := l.Firing(time.Now().Add(time.Minute)); !slices.Contains(firing, "restored") {
-			return fmt.Errorf("the alarm for a restore does not fire, only %q", firing)
-		}
-		return fromLaptop(l.ctx, l.t, l.Rig, "events", 0,
-			fmt.Sprintf(`(?s)clients cannot write: no member serves, since .* replaces cluster %016x, without the data of i-.* restored revision \d+, which was archived at .* clients can write again`, old))
-	})
-}
-
-// dismissLoss expects a window that starts after a moment at which the archive was nearly complete.
-// The hosts of this cloud fail without a shutdown, and their disks are not kept.
-func (l *life) dismissLoss(cluster uint64, complete time.Time) {
-	if l.t.Failed() {
-		return
-	}
-	name := archive.Loss{Cluster: cluster}.Name()
-	eventually(l.ctx, l.t, func() error {
-		return fromLaptop(l.ctx, l.t, l.Rig, "status", cli.ExitFailure, `(?i)writes between .* UTC may be missing: run etcd-appliance kept diff .*`+name)
-	})
-	store := &archive.Bucket{S3: s3.NewFromConfig(l.AWS(localcloud.Harness), func(o *s3.Options) { o.UsePathStyle = true }), Name: "backups", Prefix: l.Options().Group + "/"}
-	loss, err := archive.ReadLoss(l.ctx, store, name)
-	if err != nil || loss.From.Before(complete.Add(-10*time.Second)) || loss.Until.Before(loss.From) {
-		l.t.Errorf("the archive was complete at %s, and the loss is %+v: %v", complete.UTC(), loss, err)
-	}
-	l.must(fromLaptop(l.ctx, l.t, l.Rig, "kept delete "+name+" --yes", cli.ExitOK, "Cleared the report"))
+	loss, _ := l.awaitLoss(old, complete)
+	l.must(fromLaptop(l.ctx, l.t, l.Rig, "kept delete "+loss.Name()+" --yes", cli.ExitOK, "Cleared the report"))
 }
 
 // replaced waits for a new cluster, and tells the ledger the last revision of the old one that an

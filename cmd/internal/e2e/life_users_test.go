@@ -71,7 +71,7 @@ func (u *users) writeKeys(c *client) {
 		if err != nil {
 			continue
 		}
-		for ; u.writeKey(etcd) == nil; time.Sleep(40 * time.Millisecond) {
+		for ; u.writeKey(etcd) == nil; time.Sleep(100 * time.Millisecond) {
 			c.succeeded("")
 		}
 		_ = etcd.Close()
