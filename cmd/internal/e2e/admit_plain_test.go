@@ -14,7 +14,7 @@ import (
 )
 
 // A role from before a migration can have the key /app/ beside the prefix /app/, because etcdctl
-// grants one key without --prefix. etcd then adds a permission for the prefix instead of replacing it.
+// grants one key without --prefix. etcd then does not replace the permission for the prefix.
 func TestAdmit_TakesWritesFromRoleWithTwoRangesFromOneKey(t *testing.T) {
 	t.Parallel()
 	ctx, e := t.Context(), startServer(t, rigtest.Server(t, "3.7"), twoPorts(t), t.TempDir()+"/data")
@@ -57,8 +57,11 @@ func TestAdmit_CreatesNoUserThatArchiveKnowsAsDismissed(t *testing.T) {
 		d.set("ETCD_APPLIANCE_ARCHIVE", archive)
 		code, out := d.execute("admit", "app", "--prefix=/app/", "--endpoints", e.url)
 		list, err := e.UserList(t.Context())
-		if err != nil || code != wantCode || !slices.Equal(list.Users, wantUsers) {
-			t.Fatalf("with %s: exit code %d, users %v, %v:\n%s", archive, code, list, err, out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if code != wantCode || !slices.Equal(list.Users, wantUsers) {
+			t.Fatalf("with %s: exit code %d, and the users %q:\n%s", archive, code, list.Users, out)
 		}
 	}
 	admit("s3://unreadable/prod", cli.ExitFailure)
