@@ -17,15 +17,15 @@ import (
 
 // No writer runs while clients write. The second time, an operator compacts a part of that backlog.
 func TestWriter_ArchivesAllThatServerStillHas(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: real servers")
-	}
-	_, bucket := startS3(t)
+	t.Parallel()
 	for _, version := range []string{"3.5", "3.6", "3.7"} {
 		t.Run(version, func(t *testing.T) {
+			if testing.Short() && version != "3.7" {
+				t.Skip("SKIPPED with -short: older servers")
+			}
 			t.Parallel()
 			_, endpoint := startEtcd(t, version, filepath.Join(t.TempDir(), "live"))
-			client, store := connect(t, endpoint, ""), &archive.Bucket{S3: bucket, Name: "backups", Prefix: version + "/"}
+			client, store := connect(t, endpoint, ""), archive.NewMemoryStore()
 			members := etcdclient.New(etcdclient.Config{Endpoints: []string{endpoint}, Dir: t.TempDir()})
 			defer members.Close()
 			write := func(options ...clientv3.OpOption) (last int64) {
