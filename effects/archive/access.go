@@ -72,6 +72,17 @@ func newAccess() *Access {
 	return a
 }
 
+// NewAccess returns an access without users and roles, for a database that is no file.
+func NewAccess(revision uint64, isEnforced bool) *Access {
+	a := newAccess()
+	a.SetRevision(revision)
+	a.enabled = isEnforced
+	if isEnforced {
+		a.buckets[string(authBucket)]["authEnabled"] = []byte{1}
+	}
+	return a
+}
+
 // Revision returns etcd's count of the changes of users and roles.
 func (a *Access) Revision() uint64 { return a.revision }
 

@@ -1,13 +1,9 @@
 package etcdutl
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"slices"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"google.golang.org/protobuf/proto"
@@ -15,128 +11,32 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
+	"github.com/etcd-appliance/etcd-appliance/effects/inherit"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
-
-// headerTimeout is how long a restore waits for S3 if this instance has the replaced cluster's data.
-const headerTimeout = 5 * time.Second
 
 // InheritAccess implements [archiver.Database].
 func (d *database) InheritAccess(ctx context.Context, store archive.Store, c states.RestoreData) error {
 	if d.IsCopy {
 		return nil
 	}
-	own, err := archive.ReadAccess(d.path)
-	if err != nil {
-		return err
-	}
-	if err := d.readRemovals(ctx, store, c.Replaced); err != nil {
-		return err
-	}
-	for _, cluster := range slices.Backward(c.Replaced) {
-		var known *archive.Access
-		if slices.Contains(c.Clusters, cluster) {
-			known = own
-		}
-		newest, err := d.newestAccess(ctx, store, cluster, known)
-		switch {
-		case err != nil:
-			return fmt.Errorf("find the users and roles of cluster %x: %w", cluster, err)
-		case newest == nil: // it was lost before it left any
-			continue
-		case c.BackupUsers:
-			d.removals = append(d.removals, grants.RecordsIn(slices.Sorted(maps.Keys(newest.Roles())))...)
-		case isSideLine(&c):
-			other, err := d.newestAccess(ctx, store, c.Clusters[0], own)
-			d.access = archive.Later(newest, other)
-			return err
-		case newest != own:
-			d.access = newest
-		}
-		return nil
-	}
-	return nil
-}
-
-// readRemovals fails without the archive, unless a member's data of a replaced cluster is here. That
-// data has the records of its cluster, and the next leader reads the others.
-func (d *database) readRemovals(ctx context.Context, store archive.Store, replaced []uint64) error {
-	if store == nil {
-		return nil
-	}
-	hasKept := len(replaced) > 0 && d.keptAccess(replaced[len(replaced)-1]) != nil
-	if hasKept {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, headerTimeout)
-		defer cancel()
-	}
-	removals, err := archive.Removals(ctx, store)
-	d.removals = append(d.removals, removals...)
-	if hasKept {
-		return nil
-	}
-	return err
+	return d.heir.Inherit(ctx, d, store, c)
 }
 
 // writeAccess gives the prepared data the access that it inherits, without any that was removed.
-func (d *database) writeAccess() (err error) {
-	path, access := databaseIn(d.dir), d.access
-	if access == nil {
-		if access, err = archive.ReadAccess(path); err != nil {
-			return err
-		}
-	}
-	state, err := stateOf(access)
-	if err != nil {
-		return err
-	}
-	plan := state.Plan(time.Time{})
-	if !d.IsCopy {
-		plan.Repeat(d.removals)
-	}
-	if d.access == nil && plan.IsEmpty() {
+func (d *database) writeAccess() error {
+	if d.IsCopy {
 		return nil
 	}
-	if err := errors.Join(applyTo(access, plan), access.Write(path)); err != nil {
+	path := databaseIn(d.dir)
+	access, err := d.heir.Access(func() (*archive.Access, error) { return archive.ReadAccess(path) })
+	if access == nil || err != nil {
+		return err
+	}
+	if err := access.Write(path); err != nil {
 		return fmt.Errorf("write the users and roles: %w", err)
 	}
 	return nil
-}
-
-// applyTo makes the changes of a plan without a server. It sets no password, and only removes some.
-func applyTo(access *archive.Access, plan *grants.Plan) (err error) {
-	users, roles := access.Users(), access.Roles()
-	for _, c := range plan.Changes() {
-		held, hasUser := plan.After.Users[c.User]
-		permissions, hasRole := plan.After.Roles[c.Role]
-		user := &authpb.User{Name: []byte(c.User), Options: &authpb.UserAddOptions{NoPassword: true}}
-		if old := users[c.User]; old != nil && c.Op != grants.ChangePassword {
-			err = errors.Join(err, proto.Unmarshal(old, user))
-		}
-		user.Roles = slices.Sorted(slices.Values(held)) // etcd searches both lists
-		role := &authpb.Role{Name: []byte(c.Role)}
-		for _, p := range slices.SortedFunc(slices.Values(permissions), func(a, b grants.Permission) int { return bytes.Compare(a.Key, b.Key) }) {
-			role.KeyPermission = append(role.KeyPermission, &authpb.Permission{PermType: p.Type(), Key: p.Key, RangeEnd: p.End})
-		}
-		err = errors.Join(err, setRecord(users, c.User, user, hasUser), setRecord(roles, c.Role, role, hasRole))
-		access.SetRevision(access.Revision() + 1)
-	}
-	return err
-}
-
-func setRecord(bucket map[string][]byte, name string, record proto.Message, exists bool) (err error) {
-	if !exists {
-		delete(bucket, name)
-		return nil
-	}
-	bucket[name], err = proto.Marshal(record)
-	return err
-}
-
-// isSideLine reports whether the data is from an archived cluster that this group has not replaced, such
-// as the one that took over in a failover. That cluster can have the newest access.
-func isSideLine(c *states.RestoreData) bool {
-	return !c.Kept && !slices.Contains(c.Replaced, c.Clusters[0])
 }
 
 // dropAccess keeps the applications of a cluster from getting certificates for foreign data. A copy
@@ -160,38 +60,16 @@ func (d Databases) dropAccess(path string) error {
 	return access.Write(path)
 }
 
-// newestAccess returns the latest access of a cluster that is known, kept here or archived; nil if
-// there is none.
-func (d *database) newestAccess(ctx context.Context, store archive.Store, cluster uint64, known *archive.Access) (*archive.Access, error) {
-	kept := d.keptAccess(cluster)
-	known = archive.Later(known, kept)
-	if store == nil {
-		return known, nil
-	}
-	listing := ctx
-	if kept != nil {
-		var cancel context.CancelFunc
-		listing, cancel = context.WithTimeout(ctx, headerTimeout)
-		defer cancel()
-	}
-	copied, err := archive.CopiedAccess(listing, store, cluster)
-	known = archive.Later(known, copied)
-	var later []archive.Snapshot
-	if err == nil {
-		later, err = archive.AccessAfter(listing, store, cluster, known)
-	}
-	if err != nil && kept != nil { // a member's data is what a recovery without S3 continues with
-		return known, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	archived, err := archive.FetchAccess(ctx, store, later, d.dir)
-	return archive.Later(known, archived), err
+// OwnAccess implements [inherit.Files].
+func (d *database) OwnAccess() (*archive.Access, error) { return archive.ReadAccess(d.path) }
+
+// FetchAccess implements [inherit.Files].
+func (d *database) FetchAccess(ctx context.Context, from archive.Store, s []archive.Snapshot) (*archive.Access, error) {
+	return archive.FetchAccess(ctx, from, s, d.dir)
 }
 
-// keptAccess returns nil unless this instance has readable data of a cluster.
-func (d *database) keptAccess(cluster uint64) *archive.Access {
+// KeptAccess implements [inherit.Files].
+func (d *database) KeptAccess(cluster uint64) *archive.Access {
 	path, err := d.Dir.KeptDatabase(cluster)
 	if err != nil {
 		return nil
@@ -203,22 +81,6 @@ func (d *database) keptAccess(cluster uint64) *archive.Access {
 	return access
 }
 
-// stateOf has no revision, because nothing is to be disconnected.
-func stateOf(access *archive.Access) (s *grants.State, err error) {
-	s = &grants.State{IsEnforced: access.IsEnforced(), Users: map[string][]string{}, Roles: map[string][]grants.Permission{}}
-	for name, record := range access.Users() { // in any order: they are added to a map
-		var user authpb.User
-		err = errors.Join(err, proto.Unmarshal(record, &user))
-		s.Users[name] = user.GetRoles()
-	}
-	for name, record := range access.Roles() { // in any order: they are added to a map
-		var role authpb.Role
-		err = errors.Join(err, proto.Unmarshal(record, &role))
-		s.Roles[name] = grants.PermissionsOf(role.GetKeyPermission())
-	}
-	return s, err
-}
-
 // StagedGrants returns the users and roles in the data that is staged for the cluster with a token.
 func (d Databases) StagedGrants(token string) (*grants.State, error) {
 	path := databaseIn(d.Dir.StagedDir(token))
@@ -226,7 +88,7 @@ func (d Databases) StagedGrants(token string) (*grants.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := stateOf(access)
+	s, err := inherit.StateOf(access)
 	if err != nil || s.Records().AreImported() {
 		return s, err
 	}
