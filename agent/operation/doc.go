@@ -1,5 +1,6 @@
 // Package operation contains the commands with which an operator changes the data or the members of a cluster:
-// restore, recover, revert and migrate. The program and the simulator run the same code, with other ports.
+// restore, recover, revert and migrate, and the wait after a removal of access. The program and the
+// simulator run the same code, with other ports.
 //
 // Each command takes these steps:
 //
