@@ -8,7 +8,6 @@ import (
 
 	"github.com/etcd-appliance/etcd-appliance/sim/fault"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
-	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/scenario"
 )
 
@@ -35,17 +34,4 @@ func ReadPlan(path string) (plan.Plan, error) {
 		}
 	}
 	return p, nil
-}
-
-// ReadSummary reads a summary that [result.Summary.JSON] wrote.
-func ReadSummary(path string) (*result.Summary, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	s := &result.Summary{}
-	if err := json.Unmarshal(text, s); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return s, nil
 }

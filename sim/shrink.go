@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/check"
 	"github.com/etcd-appliance/etcd-appliance/sim/fault"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
 	"github.com/etcd-appliance/etcd-appliance/sim/result"
@@ -33,6 +34,7 @@ func ExplainUntil(out io.Writer, r *result.Result, dir string, late func() bool)
 		Seed:      r.Plan.Seed,
 		Scenario:  r.Plan.Scenario,
 		Invariant: r.Violation.Invariant,
+		Harm:      check.HarmOf(r.Violation.Invariant),
 		Detail:    small.Violation.Detail,
 		At:        plan.Span(small.Violation.At),
 		Faults:    len(small.Faults),
@@ -50,7 +52,8 @@ func ExplainUntil(out io.Writer, r *result.Result, dir string, late func() bool)
 		b.File = path
 		fmt.Fprintf(out, "%splan:   %s\nreplay: go run ./cmd/dev sim replay %s\n", small.Plan.JSON(), path, path)
 	}
-	if drawn := fault.Draw(b.Seed); b.Scenario == "" && drawn.String() == r.Plan.String() { // else it was made with --fault
+	// With --fault, the seed alone is another run.
+	if drawn := fault.Draw(b.Seed); b.Scenario == "" && !r.Plan.OnlyHarm && drawn.String() == r.Plan.String() {
 		fmt.Fprintf(out, "drawn:  go run ./cmd/dev sim --seed %d\n", b.Seed)
 	}
 	fmt.Fprintln(out)

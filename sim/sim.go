@@ -37,6 +37,18 @@ func Run(o world.Options) result.Result {
 	return *r
 }
 
+// FindHarm returns a run of the same plan that ends with a harm, if a harmless violation has ended a
+// run before that.
+func FindHarm(r *result.Result) (_ result.Result, isFound bool) {
+	if r.Violation == nil || check.HarmOf(r.Violation.Invariant) != "" {
+		return result.Result{}, false
+	}
+	p := r.Plan
+	p.OnlyHarm = true
+	longer := Run(world.Options{Plan: &p})
+	return longer, longer.Violation != nil && check.HarmOf(longer.Violation.Invariant) != ""
+}
+
 // PlayScenario runs a scenario without other faults. It returns the text of the scenario with what happened below each step, and an error if
 // a step was impossible.
 func PlayScenario(s *scenario.Scenario) (string, error) {

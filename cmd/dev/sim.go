@@ -28,7 +28,7 @@ drawn from a seed. One seed prints its trace; many print the first that fails, w
 the smallest plan that breaks the same invariant.`,
 		Example: `  etcd-appliance-dev sim --seed 1 --html run.html
   etcd-appliance-dev sim --seeds 1000
-  etcd-appliance-dev sim --seeds 1000000 --shard 3/16 --json 3.json
+  etcd-appliance-dev sim --seeds 1000000 --shard 3/16
   etcd-appliance-dev sim replay sim/testdata/regress/L1-99.json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,9 +49,8 @@ the smallest plan that breaks the same invariant.`,
 	f.DurationVar(&many.shrinkFor, "shrink-for", 0, "with --seeds: shrink each failure for at most this time (default no limit)")
 	f.StringVar(&many.fault, "fault", "", "with --seeds: make faults of this class only")
 	f.StringVar((*string)(&many.tier), "tier", "", "with --seeds: run all of them in the tier guarantees, accidents or tampering")
-	f.StringVar(&many.json, "json", "", "with --seeds: write a summary that sim merge adds up to this file")
 	f.BoolVar(&many.coverage, "coverage", false, "with --seeds: print which edges were taken under which faults, and the goals")
-	cmd.AddCommand(newSimReplayCommand(), newSimFaultsCommand(), newSimChecksCommand(), newSimMergeCommand(), newSimScenariosCommand(),
+	cmd.AddCommand(newSimReplayCommand(), newSimFaultsCommand(), newSimChecksCommand(), newSimScenariosCommand(),
 		newSimTraceCommand(), newSimSoakCommand())
 	return cmd
 }

@@ -8,11 +8,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/sim"
 	"github.com/etcd-appliance/etcd-appliance/sim/fault"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
+	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // The fault "canary" always breaks invariant S2. If the simulator does not report it, the checks do not work.
@@ -60,8 +62,7 @@ func TestSim_ReportsShrinksAndReplaysAFailure(t *testing.T) {
 func TestSim_FailsWithASummaryWhenInterrupted(t *testing.T) {
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())
-	file := filepath.Join(t.TempDir(), "sum.json")
-	c := campaign{seeds: 1000, from: 1, shard: "1/1", json: file, planOf: func(seed uint64) *plan.Plan {
+	c := campaign{seeds: 1000, from: 1, shard: "1/1", planOf: func(seed uint64) *plan.Plan {
 		if seed == 3 {
 			interrupt()
 		}
@@ -73,8 +74,24 @@ func TestSim_FailsWithASummaryWhenInterrupted(t *testing.T) {
 	if err == nil || !strings.HasPrefix(err.Error(), "interrupted after ") {
 		t.Errorf("the campaign ends with %v", err)
 	}
-	sum, readErr := sim.ReadSummary(file)
-	if readErr != nil || sum.Seeds == 0 || sum.Seeds == 1000 || !strings.Contains(out.String(), "seeds held every invariant") {
-		t.Errorf("the summary is %+v (%v):\n%s", sum, readErr, &out)
+	if n := c.sum.Seeds; n == 0 || n == 1000 || !strings.Contains(out.String(), "seeds held every invariant") {
+		t.Errorf("the summary of %d seeds:\n%s", n, &out)
+	}
+}
+
+func TestSoak_FailsForOneLostWrite(t *testing.T) {
+	t.Parallel()
+	p := plan.Plan{Nodes: 1, Claim: "route53", Loss: states.HaltOnTotalLoss, Chaos: plan.Span(2 * time.Minute)}
+	p.Only = []plan.Fault{{Kind: fault.Canary, At: plan.Span(time.Minute), Node: 1}}
+	c := campaign{seeds: 1, from: 1, shard: "1/1", save: t.TempDir(), keepGoing: true, isSoak: true}
+	c.planOf = func(uint64) *plan.Plan { return &p }
+	c.sum.Seeds = 999 // have held
+	var out bytes.Buffer
+	err := c.run(t.Context(), &out, os.Stderr)
+	if err == nil || !strings.Contains(err.Error(), "which is a lost write") {
+		t.Errorf("the soak ends with %v", err)
+	}
+	if !strings.Contains(out.String(), "S2 was broken in 1 of 1000 seeds") {
+		t.Errorf("the summary does not count the violation:\n%s", &out)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -36,9 +35,9 @@ type campaign struct {
 	from      uint64
 	shard     string
 	save      string
-	json      string
 	keepGoing bool
 	coverage  bool
+	isSoak    bool                         // the seeds are new, so rare violations without a harm are only counted
 	limit     time.Duration                // time after which no run starts; 0: no limit
 	shrinkFor time.Duration                // each failure; 0: no limit
 	planOf    func(seed uint64) *plan.Plan // nil: drawn from the seed
@@ -116,10 +115,21 @@ func (c *campaign) one(out io.Writer, seed uint64) {
 	case c.tier != "":
 		o.Plan = new(fault.DrawIn(c.tier, seed))
 	}
+	defer func() {
+		if p := recover(); p != nil {
+			panic(fmt.Sprintf("seed %d: %v", seed, p))
+		}
+	}()
 	r := sim.Run(o)
 	again := r
 	if seed%twice == 0 {
 		again = sim.Run(o)
+	}
+	failure := r
+	if c.keepGoing {
+		if harmful, isFound := sim.FindHarm(&r); isFound {
+			failure = harmful
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,9 +141,9 @@ func (c *campaign) one(out io.Writer, seed uint64) {
 		c.different = fmt.Errorf("seed %d: two runs differ: %d events with hash %x, %d with %x", seed, r.Events, r.Hash, again.Events, again.Hash)
 	}
 	if r.Violation != nil {
-		c.failed = append(c.failed, r)
+		c.failed = append(c.failed, failure)
 		if c.keepGoing { // shrinking takes long, and comes at the end
-			fmt.Fprintf(out, "%s: %v\n", r.Plan.Group(), r.Violation)
+			fmt.Fprintf(out, "%s: %v\n", r.Plan.Group(), failure.Violation)
 		}
 	}
 }
@@ -149,27 +159,30 @@ func (c *campaign) report(ctx context.Context, out io.Writer) error {
 		late := func() bool { return ctx.Err() != nil || c.shrinkFor > 0 && time.Since(begun) > c.shrinkFor }
 		c.sum.Violations = append(c.sum.Violations, sim.ExplainUntil(out, &c.failed[i], c.save, late))
 	}
-	c.sum.Merge(&result.Summary{}) // sorts
-	if c.json != "" {
-		if err := os.WriteFile(c.json, c.sum.JSON(), 0o644); err != nil {
-			return err
-		}
+	c.sum.Print(out)
+	if c.coverage {
+		c.sum.Coverage.Print(out)
 	}
-	err := summarize(out, &c.sum, c.coverage)
-	return errors.Join(c.different, err)
+	return errors.Join(c.different, c.verdict(out))
 }
 
-// summarize prints a summary. It returns an error if a run failed, or if enough seeds missed a goal.
-func summarize(out io.Writer, s *result.Summary, coverage bool) error {
-	s.Print(out)
-	if coverage {
-		s.Coverage.Print(out)
+// verdict returns an error if a run failed, or if enough seeds missed a goal. New seeds can miss one
+// by chance, so a soak only prints that.
+func (c *campaign) verdict(out io.Writer) error {
+	s := &c.sum
+	var missed error
+	isLarge := s.Of == "" && s.Seeds >= ciSeeds && len(s.Tiers) != 1
+	if goals := s.Coverage.Missed(); isLarge && len(goals) > 0 {
+		missed = fmt.Errorf("in %d seeds it never happened that %s", s.Seeds, goals[0])
 	}
-	if n := len(s.Violations); n > 0 {
+	switch {
+	case c.isSoak:
+		if missed != nil {
+			fmt.Fprintln(out, missed)
+		}
+		return s.SoakVerdict()
+	case len(s.Violations) > 0:
 		return &s.Violations[0]
 	}
-	if missed := s.Coverage.Missed(); len(missed) > 0 && s.Of == "" && s.Seeds >= ciSeeds && len(s.Tiers) != 1 {
-		return fmt.Errorf("in %d seeds it never happened that %s", s.Seeds, missed[0])
-	}
-	return nil
+	return missed
 }

@@ -23,7 +23,7 @@ command of each daemon and each fault that can happen there: the daemon dies bef
 command, after it, or after the response; the response is lost; the daemon is paused; its
 instance is terminated.`,
 		Example: `  etcd-appliance-dev sim scenarios
-  etcd-appliance-dev sim scenarios --pairs --for 10m --shard 3/16 --json 3.json
+  etcd-appliance-dev sim scenarios --pairs --for 10m --shard 3/16
   etcd-appliance-dev sim scenarios replace_leader --keep-going`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			all, err := sim.NewCombinations(names, pairs)
@@ -41,7 +41,6 @@ instance is terminated.`,
 	f.StringVar(&many.shard, "shard", "1/1", "run part i of n only, as in 3/16")
 	f.StringVar(&many.save, "save", "sim/testdata/regress", "where the smallest failing plan is written")
 	f.BoolVar(&many.keepGoing, "keep-going", false, "do not stop at the first violation")
-	f.StringVar(&many.json, "json", "", "write a summary that sim merge adds up to this file")
 	f.BoolVar(&many.coverage, "coverage", false, "print which edges were taken under which faults, and the goals")
 	return cmd
 }

@@ -16,12 +16,16 @@ func firstFreshSeed(now time.Time) uint64 { return uint64(now.Unix()) * seedsPer
 
 // newSimSoakCommand runs seeds that the daemon cannot have been tuned to.
 func newSimSoakCommand() *cobra.Command {
-	c := campaign{shard: "1/1", keepGoing: true}
+	c := campaign{shard: "1/1", keepGoing: true, isSoak: true}
 	cmd := &cobra.Command{
 		Use:   "soak",
 		Short: "run seeds that have never been run",
 		Long: `Run consecutive seeds, starting at one that is derived from the clock. Each failure is
-listed as it occurs, and shrunk at the end.`,
+listed as it occurs, and shrunk at the end.
+
+The command fails for a lost write, a split cluster, wrong data, access that came back, a
+panic, or a seed whose two runs differ. It counts other violations, and fails only above 5
+in 1,000. After such a violation the seed runs on, so that it cannot hide one of the former.`,
 		Example: `  etcd-appliance-dev sim soak --seeds 10000
   etcd-appliance-dev sim soak --seeds 1000000 --for 8h`,
 		Args: cobra.NoArgs,
@@ -40,6 +44,6 @@ listed as it occurs, and shrunk at the end.`,
 	f.StringVar((*string)(&c.tier), "tier", "", "run all seeds in the tier guarantees, accidents or tampering")
 	f.DurationVar(&c.limit, "for", 0, "start no seed after this time (default no limit)")
 	f.DurationVar(&c.shrinkFor, "shrink-for", time.Minute, "shrink each failure for at most this time")
-	f.StringVar(&c.save, "save", "sim/testdata/regress", "where the smallest failing plans are written")
+	f.StringVar(&c.save, "save", ".cache/soak", "where the smallest failing plans are written")
 	return cmd
 }

@@ -3,14 +3,12 @@ package main
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
-	"github.com/etcd-appliance/etcd-appliance/sim"
 )
 
 func simulate(t *testing.T, args ...string) string {
@@ -22,34 +20,26 @@ func simulate(t *testing.T, args ...string) string {
 	return out.String()
 }
 
-// Only the duration differs.
-func TestSimMerge_OfAllShardsEqualsTheWholeCampaign(t *testing.T) {
+// The hash of a campaign is the sum of the hashes of its runs.
+func TestSim_ShardsAddUpToTheWholeCampaign(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	file := func(name string) string { return filepath.Join(dir, name) }
-	from := []string{"--seeds", "4", "--from", "199"} // of which seed 200 is run twice
-	simulate(t, append(from, "--json", file("whole"))...)
-	for _, part := range []string{"1", "2", "3"} {
-		simulate(t, append(from, "--shard", part+"/3", "--json", file(part))...)
-	}
-	printed := simulate(t, "merge", file("3"), file("1"), file("2"), "--json", file("sum"), "--coverage")
-	read := func(name string) string {
-		s, err := sim.ReadSummary(file(name))
-		if err != nil {
-			t.Fatal(err)
+	hash := func(printed string) uint64 {
+		_, after, _ := strings.Cut(printed, "; hash ")
+		var h uint64
+		if _, err := fmt.Sscanf(after, "%x", &h); err != nil || h == 0 {
+			t.Fatalf("no hash (%v):\n%s", err, printed)
 		}
-		if s.Seeds != 4 || s.Twice != 1 || s.Hash == 0 {
-			t.Errorf("%s: %d seeds, %d of them twice, hash %x", name, s.Seeds, s.Twice, s.Hash)
-		}
-		s.Seconds, s.Hours = 0, math.Round(s.Hours*1e6)/1e6 // a sum of parts is rounded in another order
-		return string(s.JSON())
+		return h
 	}
-	if whole, sum := read("whole"), read("sum"); whole != sum {
-		t.Errorf("merged shards: %s\nwhole campaign: %s", sum, whole)
+	seeds := []string{"--seeds", "2", "--from", "199", "--fault", "etcd crash"} // seed 200 is run twice
+	whole := simulate(t, append(seeds, "--coverage")...)
+	sum := hash(simulate(t, append(seeds, "--shard", "1/2")...)) + hash(simulate(t, append(seeds, "--shard", "2/2")...))
+	if sum != hash(whole) {
+		t.Errorf("the shards add up to %x:\n%s", sum, whole)
 	}
-	for _, want := range []string{"4 seeds held every invariant", "| fault | made | D>R |", "| a straggler started"} {
-		if !strings.Contains(printed, want) {
-			t.Errorf("the output lacks %q:\n%s", want, printed)
+	for _, want := range []string{"2 seeds held", "1 seeds were run twice", "| fault | made | D>R |", "| a straggler"} {
+		if !strings.Contains(whole, want) {
+			t.Errorf("the output lacks %q:\n%s", want, whole)
 		}
 	}
 }
@@ -67,19 +57,13 @@ func TestSimReplay_RunsAPlanFile(t *testing.T) {
 
 func TestSimScenarios_RunWithAndWithoutFaults(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	file := func(name string) string { return filepath.Join(dir, name) }
-	simulate(t, "scenarios", "bootstrap", "--shard", "1/9", "--json", file("1"))
-	simulate(t, "scenarios", "bootstrap", "reboot_all", "--pairs", "--shard", "3/999", "--for", "1m", "--json", file("2"))
-	first, err := sim.ReadSummary(file("1"))
-	if err != nil {
-		t.Fatal(err)
+	singles, runs := simulate(t, "scenarios", "bootstrap", "--shard", "1/9"), 0
+	if _, err := fmt.Sscanf(singles, "%d single faults held every invariant", &runs); err != nil || runs < 5 {
+		t.Errorf("a ninth of the single faults of one scenario (%v):\n%s", err, singles)
 	}
-	if first.Seeds < 5 || first.Of != "single faults" || len(first.Violations) > 0 {
-		t.Errorf("a ninth of the single faults of one scenario: %+v", first)
-	}
-	if printed := simulate(t, "merge", file("2")); !strings.Contains(printed, "pairs of faults held every invariant") {
-		t.Errorf("the summary of the pairs:\n%s", printed)
+	pairs := simulate(t, "scenarios", "bootstrap", "reboot_all", "--pairs", "--shard", "3/999", "--for", "1m")
+	if !strings.Contains(pairs, "pairs of faults held every invariant") {
+		t.Errorf("the summary of the pairs:\n%s", pairs)
 	}
 	if trace := simulate(t, "trace", "bootstrap"); !strings.Contains(trace, "Bootstrapping -> LeadingHousekeeping") || !strings.Contains(trace, "held: ") {
 		t.Errorf("the trace of the scenario:\n%s", trace)

@@ -1,9 +1,11 @@
 package check_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/sim"
 	"github.com/etcd-appliance/etcd-appliance/sim/check"
@@ -157,4 +159,24 @@ func TestPending_TellsOutdatedHaltFromOneThatStands(t *testing.T) {
 		w.Fail("T0", "the rest of the run does not matter")
 		return true
 	})
+}
+
+func TestOnlyHarm_RunsPastOtherViolations(t *testing.T) {
+	t.Parallel()
+	p := plan.Plan{Nodes: 1, Claim: "route53", Loss: states.HaltOnTotalLoss, Chaos: plan.Span(2 * time.Minute)}
+	p.Only = []plan.Fault{{Kind: fault.Canary, At: plan.Span(time.Minute), Node: 1}}
+	o := world.Options{Plan: &p, Launched: func(w *world.World) {
+		w.At(time.Second, func() { w.Checks.(*check.Checker).Fail("C9", errors.New("planted")) })
+	}}
+	first := sim.Run(o)
+	if first.Violation == nil || first.Violation.Invariant != "C9" {
+		t.Fatalf("the run ends with %v", first.Violation)
+	}
+	p.OnlyHarm = true
+	if r := sim.Run(o); r.Violation == nil || r.Violation.Invariant != "S2" {
+		t.Errorf("the run that continues ends with %v", r.Violation)
+	}
+	if r, isFound := sim.FindHarm(&first); !isFound || !r.Plan.OnlyHarm {
+		t.Errorf("the lost write is not found: %v", r.Violation)
+	}
 }

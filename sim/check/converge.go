@@ -102,6 +102,11 @@ func (q *Quiet) awaitWhole() (excused string) {
 			return ""
 		case c.isTampered() && w.Now-ended > operatorTime:
 			return q.stopsWithReport()
+		case w.Plan.OnlyHarm && converges(q) != nil:
+			if err := reportsMissingWrites(q); err != nil {
+				w.Fail("S13", "%v", err)
+			}
+			return "the plan does not demand a whole cluster"
 		case e == nil && w.History.Operated && w.AwaitsApproval(): // until then it is neither joined nor published
 			if paged = cmp.Or(paged, w.Now); w.Now-paged > operatorTime {
 				w.Fail("L1", "no report has led the operator to approve the restored data")

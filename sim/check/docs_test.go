@@ -17,7 +17,7 @@ func TestGolden_DocumentedChecks(t *testing.T) {
 	const path = "../../docs/dev/rules.md"
 	var invariants, excuses strings.Builder
 	for i := range checks {
-		fmt.Fprintf(&invariants, "| %s | %s |\n", checks[i].ID, checks[i].Says)
+		fmt.Fprintf(&invariants, "| %s | %s | %s |\n", checks[i].ID, checks[i].Says, checks[i].Harm)
 	}
 	for _, e := range allExcuses {
 		fmt.Fprintf(&excuses, "| %s | %s |\n", e.invariant, e.when)
@@ -26,7 +26,7 @@ func TestGolden_DocumentedChecks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := withRows(t, string(text), "| ID | Invariant |", invariants.String())
+	page := withRows(t, string(text), "| ID | Invariant | Harm |", invariants.String())
 	page = withRows(t, page, "| Invariants | Excused if |", excuses.String())
 	if page == string(text) {
 		return
@@ -42,7 +42,7 @@ func TestGolden_DocumentedChecks(t *testing.T) {
 // withRows returns the page with new rows in the table that has the given header.
 func withRows(t *testing.T, page, header, rows string) string {
 	t.Helper()
-	top := "\n" + header + "\n|---|---|\n"
+	top := "\n" + header + "\n" + strings.Repeat("|---", strings.Count(header, "|")-1) + "|\n"
 	table := regexp.MustCompile(regexp.QuoteMeta(top) + `(?:\|.*\n)*`)
 	if n := len(table.FindAllString(page, -1)); n != 1 {
 		t.Fatalf("docs/dev/rules.md has %d tables with the header %q, want 1", n, header)

@@ -26,3 +26,6 @@ func (c *Checker) UpgradeLocked() bool { return c.upgrade.locked && c.world.Now 
 func (c *Checker) FailedToReadLocks(p *world.Daemon) bool {
 	return c.daemons[p].answers.failed&theLocks != 0
 }
+
+// Fail is what a check does with a violation.
+func (c *Checker) Fail(invariant string, violation error) { c.fail(invariant, violation) }

@@ -70,6 +70,9 @@ type Plan struct {
 	// maintenance policy, and with the timeouts of its hooks. See [Plan.UseDefaultStack].
 	Stack bool `json:"default_stack,omitempty"`
 
+	// OnlyHarm lets the run continue after a violation that is no harm, which could hide a later one.
+	OnlyHarm bool `json:"only_harm,omitempty"`
+
 	Mode  Mode   `json:"mode,omitempty"`
 	Rates []Rate `json:"rates"` // how often each class of faults strikes
 

@@ -1,7 +1,6 @@
 package result
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -24,16 +23,6 @@ type Edge struct {
 
 func (e Edge) String() string { return string(e.From) + ": " + string(e.On) }
 
-// MarshalText makes it a key of the summary.
-func (e Edge) MarshalText() ([]byte, error) { return []byte(e.String()), nil }
-
-// UnmarshalText reads what MarshalText wrote.
-func (e *Edge) UnmarshalText(text []byte) error {
-	from, on, _ := strings.Cut(string(text), ": ")
-	*e = Edge{states.State(from), states.Event(on)}
-	return nil
-}
-
 // Counts has a number for each class of faults.
 type Counts map[plan.Kind]uint64
 
@@ -42,16 +31,16 @@ type GoalCounts [Goals]uint64
 
 // Coverage is what has happened in some runs.
 type Coverage struct {
-	Faults Counts             `json:"faults"` // how many of each class happened
-	Edges  map[Edge]*EdgeSeen `json:"edges"`  // the edges that were taken
-	Goals  GoalCounts         `json:"goals"`  // how often each goal was reached
+	Faults Counts             // how many of each class happened
+	Edges  map[Edge]*EdgeSeen // the edges that were taken
+	Goals  GoalCounts         // how often each goal was reached
 }
 
 // EdgeSeen is how often an edge was taken, and how often within a minute after a fault of each class had struck the daemon's instance or
 // the cluster. A rule that is never used under faults is not tested.
 type EdgeSeen struct {
-	Taken uint64 `json:"taken"`
-	Under Counts `json:"under"`
+	Taken uint64
+	Under Counts
 }
 
 // Add adds the coverage of other runs.
@@ -92,33 +81,6 @@ var edges, leads = func() (order []Edge, to map[Edge]states.State) {
 	}
 	return order, to
 }()
-
-// MarshalJSON writes the goals by their names, so that a version with more goals can read and merge a summary.
-func (g GoalCounts) MarshalJSON() ([]byte, error) {
-	all := map[string]uint64{}
-	for goal, n := range g {
-		if n > 0 {
-			all[Goal(goal).String()] = n
-		}
-	}
-	return json.Marshal(all)
-}
-
-// UnmarshalJSON reads what MarshalJSON wrote.
-func (g *GoalCounts) UnmarshalJSON(text []byte) error {
-	var all map[string]uint64
-	if err := json.Unmarshal(text, &all); err != nil {
-		return err
-	}
-	for name, n := range all { // in any order: each goal has a place of its own
-		i := slices.Index(goalNames[:], name)
-		if i < 0 {
-			return fmt.Errorf("no goal is called %q", name)
-		}
-		g[i] = n
-	}
-	return nil
-}
 
 // Missed lists the goals that no run reached.
 func (c *Coverage) Missed() (goals []Goal) {

@@ -29,4 +29,15 @@ type Violation struct {
 	Detail    string
 }
 
+// Harm is what no user can accept, however rarely it happens.
+type Harm string
+
+// The harms.
+const (
+	LostWrite    Harm = "a lost write"
+	SplitCluster Harm = "a split cluster"
+	WrongData    Harm = "wrong data"
+	AccessBack   Harm = "access that came back"
+)
+
 func (v *Violation) Error() string { return fmt.Sprintf("%s at %s: %s", v.Invariant, v.At, v.Detail) }

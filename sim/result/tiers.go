@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -13,9 +14,9 @@ import (
 
 // Cost is the most that clients have lost through a failure, besides the exceptions of the guarantees.
 type Cost struct {
-	Wait plan.Span `json:"wait"` // for one write
-	Lost plan.Span `json:"lost"` // of acknowledged writes
-	Lag  plan.Span `json:"lag"`  // of the archive
+	Wait plan.Span // for one write
+	Lost plan.Span // of acknowledged writes
+	Lag  plan.Span // of the archive
 }
 
 // Costs are those of each row of the guarantees.
@@ -32,41 +33,40 @@ func (c *Costs) Add(row string, o Cost) {
 
 // TierSummary is the part of a [Summary] that belongs to one tier.
 type TierSummary struct {
-	Seeds   uint64            `json:"seeds"`
-	Failed  uint64            `json:"failed"`
-	Excuses map[string]uint64 `json:"excuses"` // in how many runs a violation was accepted, and why
-	Costs   Costs             `json:"costs,omitempty"`
+	Seeds    uint64
+	Failed   uint64
+	Exceeded uint64            // those of them that have exceeded a time of the guarantees
+	Excuses  map[string]uint64 // in how many runs a violation was accepted, and why
+	Costs    Costs
 }
 
-func summaryOf(r *Result) TierSummary {
-	t := TierSummary{Seeds: 1, Costs: r.Costs}
+// countTier adds a run to its tier.
+func (s *Summary) countTier(r *Result) {
+	if s.Tiers == nil {
+		s.Tiers = map[plan.Tier]TierSummary{}
+	}
+	t := s.Tiers[r.Plan.Tier]
+	t.Seeds++
 	if r.Violation != nil {
 		t.Failed++
+		if strings.HasPrefix(r.Violation.Invariant, "G") {
+			t.Exceeded++
+		}
 	}
 	for why := range r.Excuses { // in any order: sums of integers
 		add(&t.Excuses, why, 1)
 	}
-	return t
-}
-
-// addTier adds runs of a tier.
-func (s *Summary) addTier(tier plan.Tier, o TierSummary) {
-	if s.Tiers == nil {
-		s.Tiers = map[plan.Tier]TierSummary{}
-	}
-	t := s.Tiers[tier]
-	t.Seeds, t.Failed = t.Seeds+o.Seeds, t.Failed+o.Failed
-	for why, n := range o.Excuses { // in any order: sums of integers
-		add(&t.Excuses, why, n)
-	}
-	for row, cost := range o.Costs { // in any order: maxima by row
+	for row, cost := range r.Costs { // in any order: maxima by row
 		t.Costs.Add(row, cost)
 	}
-	s.Tiers[tier] = t
+	s.Tiers[r.Plan.Tier] = t
 }
 
 func (t *TierSummary) print(out io.Writer, tier plan.Tier) {
 	fmt.Fprintf(out, "%s: %d of %d held\n", tier, t.Seeds-t.Failed, t.Seeds)
+	if tier == plan.Guarantees {
+		fmt.Fprintf(out, "  the times of docs/guarantees.md were exceeded in %d of %d seeds\n", t.Exceeded, t.Seeds)
+	}
 	if len(t.Costs) > 0 {
 		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(table, "  at most, after\twrites lost\tclients wait\tarchive lags")
