@@ -60,6 +60,25 @@ func TestSingleFaults(t *testing.T) {
 	}
 }
 
+func TestSingleFaults_StrikeAccessVolumesAndLosses(t *testing.T) {
+	t.Parallel()
+	const put = "archive PutObject of "
+	for name, sites := range map[string][]string{
+		"access_removed": {"enable authentication", "end watches", "write receipt", put + "a removal",
+			put + "the users", put + "the volumes", put + "a notice"},
+		"access_limit": {"change users"},
+		"shutdown_all": {put + "a final state"},
+	} {
+		faults := SingleFaults(scenarioNamed(t, name))
+		for _, site := range sites {
+			diesAfter := func(f plan.Fault) bool { return f.Site == site && f.Kind == fault.CrashAfter }
+			if !slices.ContainsFunc(faults, diesAfter) {
+				t.Errorf("%s: no daemon dies after %q", name, site)
+			}
+		}
+	}
+}
+
 // A combination that violates an invariant shrinks to what matters, and its file is the same run.
 func TestCombination_ShrinksAndReplays(t *testing.T) {
 	t.Parallel()

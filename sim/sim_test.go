@@ -37,17 +37,38 @@ func TestSeedsHoldEveryInvariant(t *testing.T) {
 		t.Fatalf("SEEDS: %v", err)
 	}
 	var taken atomic.Uint64
+	var judgedAccess atomic.Bool
 	var cores sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		cores.Go(func() {
 			for seed := taken.Add(1); seed <= last && !t.Failed(); seed = taken.Add(1) {
-				if r := Run(world.Options{Seed: seed}); r.Violation != nil {
+				r := Run(world.Options{Seed: seed})
+				if r.Violation != nil {
 					t.Errorf("%s\n%v\nreplay: go run ./cmd/dev sim --seed %d", r.Plan, r.Violation, seed)
+				}
+				if r.Coverage.Goals[result.RemovalInGuarantees] > 0 {
+					judgedAccess.Store(true)
 				}
 			}
 		})
 	}
 	cores.Wait()
+	if last >= 20 && !t.Failed() && !judgedAccess.Load() {
+		t.Errorf("it never happened that %s", result.RemovalInGuarantees)
+	}
+}
+
+func TestRun_JudgesAccessAfterARestore(t *testing.T) {
+	t.Parallel()
+	r := Run(world.Options{Plan: &scenarioNamed(t, "access_restored").Plan})
+	if r.Violation != nil {
+		t.Fatalf("\n%v", r.Violation)
+	}
+	for _, goal := range []result.Goal{result.DismissalRestored, result.GrantRestored} {
+		if r.Coverage.Goals[goal] == 0 {
+			t.Errorf("it never happened that %s", goal)
+		}
+	}
 }
 
 // A failure that cannot be replayed is worth nothing. A trace must not change the run.

@@ -37,11 +37,11 @@ type Checker struct {
 	operated       operated
 	promises       promises
 
-	clientsSeen  time.Duration
-	zoneLost     bool // as C14 last saw it
-	destructions int  // of the fake etcd, when the copies were last listed
-	copyBuffer   []dataCopy
-	onVolumes    []ledger.Write // whose last copy is on the volume of an instance that is shutting down
+	clientsSeen time.Duration
+	zoneLost    bool // as C14 last saw it
+	destroyed   int  // data directories of the fake etcd, when the copies were last listed
+	copyBuffer  []dataCopy
+	onVolumes   []ledger.Write // whose last copy is on the volume of an instance that is shutting down
 
 	rebootedAt, markedAt time.Duration // the last reboot of any instance, and the last mark in the archive
 
@@ -121,6 +121,7 @@ func (c *Checker) Started(p *world.Daemon, o *effects.Options) {
 	o.EC2 = checkedEC2{o.EC2, d}
 	o.Process = checkedProcess{o.Process, d}
 	o.Disk = checkedDisk{o.Disk, d}
+	o.V3 = checkedV3{o.V3, d}
 	if both, old := o.Etcd.(*effects.AutoAPI); old {
 		both.V2 = checkedEtcd{both.V2, d}
 		both.V3 = checkedEtcd{both.V3, d}

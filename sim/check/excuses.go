@@ -40,19 +40,14 @@ var (
 	stopsDisowned         = newExcuse("S3, C2, C6, C8, C14", "a daemon or an operator has tried to name the cluster of the stopped server as replaced in the claim")
 	removalNotPublished   = newException("S7", "the removal of the voter was requested less than 20 s ago", "can stay in DNS for 20 s")
 	recordDamaged         = newExcuse("S8", "a fault has damaged the record")
-	faultDestroyedVolume  = newException("S12", "a fault has destroyed the data on the volume with the last copy", "destroys the last copy")
 	keepsNoVolumes        = newExcuse("S12", "the group does without the Recycle Bin, and no daemon has caused the termination")
 	neverInService        = newException("S12", "only instances that never entered service had the write, and AWS does not keep their volumes", "never entered service")
 	nowhereToReport       = newExcuse("S13", "no copy of the write is left on an instance, and there is no archive for a notice")
 	neverPublished        = newExcuse("S13", "a first cluster was lost before DNS listed it, so nothing shows that it has served")
-	operatorWentBack      = newExcuse("S13", "an operator has chosen older data, or an empty cluster")
 	nowhereToCopy         = newExcuse("S12", "the instance with the last copy is being terminated, and there is no archive")
 	onRetiredMachine      = newException("S13", "the copy is on an old machine of a finished migration, which no daemon can read", "old machine of a finished migration")
-	operatorGaveUpWrites  = newException("S12, S13", "an operator has confirmed a plan that replaces the cluster of the writes", "Those that no survivor or archive has")
-	decidedBeforePause    = newExcuse("C1, C2, C3, C4, C5, C7, C8, L5, S7", "the daemon was paused between its last check and the command")
 	otherFailedJustNow    = newExcuse("C1, C2", "another server failed less than 4 s ago, or failed or left 30 s before a replacement")
 	clusterEndsWithGroup  = newException("C1, C11, C14", "the group is scaled to zero", "The group scales to zero")
-	clusterWasReplaced    = newException("S1, C1", "the cluster was replaced by a restore or a recovery", "sets its data aside when it learns")
 	noLearners            = newExcuse("C1, C8", "a cluster of one member without learners gets its second voter")
 	recoveredJustNow      = newExcuse("C3", "the member has been healthy again for less than 30 s")
 	clientPortCut         = newExcuse("C3, C11", "a partition has cut the daemon off from the client port of the member until less than 30 s ago")
@@ -66,7 +61,6 @@ var (
 	restartsUnaware       = newExcuse("C14", "the server is stopped under the upgrade lock, which the daemon releases once it has learned of the termination")
 	rebootedTogether      = newException("C15", "another daemon has asked for the reboot less than a minute ago", "at the same time")
 	rebootUnrecorded      = newException("C15", "the earlier reboot is not in the archive: there is none, or a fault has struck the daemon that asked for it", "cannot be recorded")
-	rebootMisdated        = newExcuse("C15", "the earlier reboot is another daemon's, and the clock of an instance has jumped")
 	majorityOfDataLost    = newExcuse("L1", "faults have left less than a majority of the data, and recover cannot be used: etcd is older than 3.1")
 	hungMayBeMember       = newExcuse("L1", "there is no quorum, an instance that may have newer data hangs while its group takes it for healthy, and recover cannot be used")
 	lostAfterCommit       = newExcuse("L1", "a committed migration has lost its quorum, and an operator must repair or disable the old machines with etcd's own tools")
@@ -95,6 +89,26 @@ var (
 	forcedShutdown        = newException("G2", "EC2 waits for a hung voter to shut down, which may serve until then", "takes about ten minutes for that")
 	failsDuringRollout    = newException("G2", "a failure takes the quorum while a refresh has four voters, or an upgrade restarts one", "while an upgrade restarts")
 	notShed               = newException("G2", "the client's member is cut off, and has no daemon that could shed it", "until that daemon returns")
+
+	decidedBeforePause = newExcuse("C1, C2, C3, C4, C5, C7, C8, C11, C15, L5, S7",
+		"the daemon was paused between its last check and the command")
+	rebootMisdated = newExcuse("C15", "another daemon's reboot is too recent by no more than two clocks were wrong")
+
+	clusterWasReplaced = newException("S1, S13, C1", "the cluster was replaced by a restore or a recovery",
+		"sets its data aside when it learns")
+	faultDestroyedVolume = newException("S12", "a fault has destroyed the only data directory that had the write",
+		"destroys the last copy")
+	operatorGaveUpWrites = newException("S12, S13",
+		"an operator has confirmed a plan that lacks the write, and gives up the instance that has it",
+		"Those that no survivor or archive has")
+	operatorWentBack = newExcuse("S13",
+		"an operator has replaced the write's cluster by older data without it, or has started over since")
+	clockWasWrong = newExcuse("S13", "the window misses the write by no more than the clock of an instance was wrong")
+
+	orderNotStored = newException("S19, L9",
+		"the cluster was replaced, and neither the new data nor the archive had the change of access; "+
+			"with an archive, this never applies to a removal that has succeeded",
+		"Users and roles do not come back")
 )
 
 // hasRemedy reports whether an operator who follows the reports must repair the cluster.

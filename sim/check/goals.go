@@ -28,6 +28,9 @@ type goals struct {
 	closed   uint64              // the cluster whose claim was last seen as formed
 }
 
+// reachedOnce counts a goal that lasts, once in a run.
+func (c *Checker) reachedOnce(g result.Goal) { c.world.Result.Coverage.Goals[g] = 1 }
+
 // Ended is called when a daemon crashes or is killed.
 func (c *Checker) Ended(p *world.Daemon) {
 	w, n := c.world, p.Node

@@ -74,7 +74,8 @@ func (c *Command) doesWithout(n *world.Node) bool {
 	d := c.daemon
 	seen := d.check.instance(n)
 	isCut := d.world.Etcd.WasClientPortCut(d.node.Address, n.Address, healthAge)
-	isOut := !seen.healthy || d.world.Now-seen.since < healthAge || d.process.Slept > 0 || d.excuses(clientPortCut, isCut)
+	isOut := !seen.healthy || d.world.Now-seen.since < healthAge
+	isOut = isOut || d.wasPaused() || d.excuses(clientPortCut, isCut)
 	isLost := func(other *world.Node) bool { return other == n || other.Terminated }
 	return isOut && (voterOf(n, c.served()) == nil || !d.check.takesMostVoters(isLost))
 }

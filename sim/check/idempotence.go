@@ -111,7 +111,11 @@ func (e executor) Execute(commands []states.Command) {
 	}
 	if len(local) > 0 {
 		e.daemon.process.Changed = false
-		e.effects.Execute(local)
+		for i, c := range local {
+			after := e.daemon.world.Faults.Execute(e.daemon.process, c)
+			e.effects.Execute(local[i : i+1])
+			after()
+		}
 		e.daemon.repeat("a command to its server or its disk", func() { e.effects.Execute(local) })
 	}
 	for _, c := range others {

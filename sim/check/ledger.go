@@ -73,8 +73,8 @@ func (c *Checker) writeOff() []ledger.Write {
 
 // keepsEveryWrite is S12 after an event.
 func (c *Checker) keepsEveryWrite() error {
-	destroyed := c.world.Etcd.Destructions() != c.destructions
-	c.destructions = c.world.Etcd.Destructions()
+	destroyed := c.world.Etcd.Destroyed()[c.destroyed:]
+	c.destroyed += len(destroyed)
 	lost := c.writeOff()
 	for _, n := range c.world.Nodes {
 		seen := c.instance(n)
@@ -91,14 +91,16 @@ func (c *Checker) keepsEveryWrite() error {
 			continue
 		}
 		// The plan that gives up silent hosts announces their termination. keepsVolumes still applies.
-		isWanted := func(w ledger.Write) bool { return !c.world.History.Confirmed[c.world.Ledger.Cluster(w)] }
+		isWanted := func(w ledger.Write) bool { return !c.isGivenUp(w, n) }
 		if len(lost) > 0 && !c.excuses(operatorGaveUpWrites, !slices.ContainsFunc(lost, isWanted)) {
 			return fmt.Errorf("%s has had %s terminated, with the last copy of %d acknowledged writes", by, n, len(lost))
 		}
 		seen.doomedBy, seen.abandonedBy = nil, nil
 	}
-	if len(lost) > 0 && !c.excuses(faultDestroyedVolume, destroyed) {
-		c.onVolumes = append(c.onVolumes, lost...)
+	for _, w := range lost {
+		if !c.excuses(faultDestroyedVolume, c.isIn(destroyed, w) && len(c.volumesWith(w)) == 0) {
+			c.onVolumes = append(c.onVolumes, w)
+		}
 	}
 	return c.keepsVolumes()
 }
@@ -173,7 +175,7 @@ func releasesNoLastCopy(c *Command) error {
 			continue
 		}
 		excused := d.excuses(nowhereToCopy, d.world.Plan.Archive == 0) ||
-			d.excuses(operatorGaveUpWrites, d.world.History.Confirmed[book.Cluster(own.head)])
+			d.excuses(operatorGaveUpWrites, d.check.isGivenUp(own.head, d.node))
 		if !excused {
 			return fmt.Errorf("%s completes the termination, but only %s has the acknowledged write %d", d.node, own, own.head)
 		}
@@ -199,11 +201,12 @@ func reportsMissingWrites(q *Quiet) error {
 		if q.check.excuses(onRetiredMachine, d.external != nil && q.world.History.Finished) {
 			continue
 		}
-		if !q.check.excuses(operatorGaveUpWrites, q.world.History.Confirmed[book.Cluster(d.head)]) {
+		if !q.check.excuses(operatorWentBack, q.check.isLeftBehind(d.head)) &&
+			!q.check.excuses(operatorGaveUpWrites, q.check.isGivenUp(d.head, d.node)) {
 			return fmt.Errorf("the cluster lacks %d acknowledged writes that are in %s, and no report says so", book.Lacks(v3, d.head), d)
 		}
 	}
-	return q.reportsLosses(v3, copies)
+	return q.reportsLosses(content, copies)
 }
 
 // reports reports whether a daemon's last decision has a report that leads an operator to a copy.

@@ -37,14 +37,15 @@ func (d *daemon) quorums() map[uint64]bool {
 	return q
 }
 
-// knowsIdle reports whether the server of an instance has done nothing for so long that the daemon knows.
+// knowsIdle reports whether the server of an instance has done nothing for so long that the daemon
+// knew it before any pause.
 func (d *daemon) knowsIdle(id string) bool {
 	n := d.world.Node(id)
-	if n == nil || d.process.Slept > 0 {
+	if n == nil {
 		return false
 	}
 	since := d.check.instance(n).idleSince
-	return since > 0 && d.world.Now-since > idleAge
+	return since > 0 && d.world.Now-d.process.Slept-since > idleAge
 }
 
 // keepsQuorum is C1.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
+	"github.com/etcd-appliance/etcd-appliance/sim/result"
 	"github.com/etcd-appliance/etcd-appliance/sim/world"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
@@ -40,6 +41,7 @@ func (p checkedEC2) RebootInstances(ctx context.Context, in *ec2.RebootInstances
 		if n := d.world.Node(id); n != nil {
 			d.check.instance(n).reboot = reboot{at: d.world.Now, by: d}
 			d.check.rebootedAt = d.world.Now
+			d.world.Reached(result.InstanceRebooted)
 		}
 	}
 	return out, nil
@@ -77,7 +79,7 @@ func (d *daemon) rebootsOnce(n *world.Node) error {
 		isStruck := last.by.process.ArchiveFailed >= last.at || (last.by.hasEnded() && last.by.seen.abandonedBy == nil)
 		if d.excuses(rebootedTogether, since <= time.Minute) || d.wasPaused() ||
 			d.excuses(rebootUnrecorded, !isKnown && (w.Plan.Archive == 0 || isStruck)) ||
-			d.excuses(rebootMisdated, w.Plan.Makes("clock jump")) {
+			d.excuses(rebootMisdated, since+2*d.check.worstClockError() >= rebootPause) {
 			return nil
 		}
 	}

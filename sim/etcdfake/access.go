@@ -111,8 +111,8 @@ func (c *client) EnableAuth(_ context.Context, endpoints []string) error {
 			return err
 		}
 		if cluster := p.disk.cluster; !cluster.enforced {
-			cluster.enforced = true
-			cluster.ChangeUsers(grants.Change{Op: grants.AddUser, User: grants.Root}, grants.Change{Op: grants.GrantRole, User: grants.Root, Role: grants.Root})
+			cluster.changeUsers(true, grants.Change{Op: grants.AddUser, User: grants.Root},
+				grants.Change{Op: grants.GrantRole, User: grants.Root, Role: grants.Root})
 			cluster.grow(1)
 		}
 		return nil

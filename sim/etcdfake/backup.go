@@ -12,6 +12,7 @@ type Backup struct {
 	Revision int64
 
 	history History
+	users   *Users
 	version states.MinorVersion
 }
 
@@ -22,12 +23,18 @@ func (c *Cluster) Backup(ago int64) *Backup {
 	if h.Last() == 1 {
 		return nil
 	}
-	return &Backup{Cluster: c.id, Revision: max(h.Begin(), h.Last()-ago), history: h, version: c.version}
+	b := &Backup{Cluster: c.id, Revision: max(h.Begin(), h.Last()-ago), history: h, version: c.version}
+	length := uint64(1)
+	if b.Revision > h.Begin() {
+		length = h.At(b.Revision).index
+	}
+	b.users = c.storedUsers(length)
+	return b
 }
 
 // Data returns the content of the file.
 func (b *Backup) Data() *Data {
-	return &Data{Revision: b.Revision, Keys: b.history.Keys(b.Revision), Version: b.version}
+	return &Data{Revision: b.Revision, Keys: b.history.Keys(b.Revision), Version: b.version, Users: b.users}
 }
 
 func (b *Backup) String() string { return fmt.Sprintf("%x-%d.db", b.Cluster, b.Revision) }

@@ -55,6 +55,7 @@ type Cluster struct {
 	protected bool // authentication is on, and the daemons have no user
 	enforced  bool // it is on, and they log in as root
 	users     Users
+	pastUsers []pastUsers // the oldest first
 	putBytes  float64
 
 	version      states.MinorVersion

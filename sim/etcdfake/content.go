@@ -89,8 +89,17 @@ func (n *Node) read(d *disk) (h History, revision int64, ok bool) {
 	return d.content, d.content.Last(), true
 }
 
-// Destructions counts the faults that have destroyed or replaced the data on a volume.
-func (w *World) Destructions() int { return w.destructions }
+// Destroyed lists what the data directories had that faults have destroyed or replaced, the oldest first.
+func (w *World) Destroyed() []Content { return w.destroyed }
+
+// destroys notes data directories that a fault is about to destroy.
+func (n *Node) destroys(disks ...*disk) {
+	for _, d := range disks {
+		if content, ok := n.content(d); ok {
+			n.world.destroyed = append(n.world.destroyed, content)
+		}
+	}
+}
 
 // value returns the value of a key at a revision; empty if it does not exist.
 func (h History) value(key string, revision int64) string {

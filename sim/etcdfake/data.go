@@ -27,8 +27,8 @@ type Data struct {
 	Keys     map[string]Value
 	Leases   map[int64]int64     // the granted TTL of each, in seconds
 	Version  states.MinorVersion // of the cluster: an older server cannot read it
-	Logged   int64               `json:"-"` // how many of the revisions a member had only in its log
-	Users    *Users              `json:"-"` // nil: it has none
+	Logged   int64               `json:"-"`          // how many of the revisions a member had only in its log
+	Users    *Users              `json:",omitempty"` // nil: it has none
 }
 
 // Value is the value of a key.
@@ -62,23 +62,30 @@ func (c *Cluster) leases() map[int64]int64 {
 	return ttls
 }
 
-func (c *Cluster) snapshot(revision int64, server states.Version) (archive.Database, error) {
-	text, err := json.Marshal(c.data(revision))
+// snapshot has the keys of a revision, and the users of a log of some length.
+func (c *Cluster) snapshot(revision int64, length uint64, server states.Version) (archive.Database, error) {
+	data, users := c.data(revision), c.usersAt(length)
+	data.Users = c.storedUsers(length)
+	text, err := json.Marshal(data)
+	var access *archive.Access
+	if data.Users != nil && err == nil {
+		access, err = data.Users.Access()
+	}
 	sum := sha256.Sum256(text)
 	file := append(text, sum[:]...)
 	return archive.Database{
-		Revision: revision, AuthRevision: c.auth, AuthEnabled: c.protected || c.enforced,
+		Revision: revision, AuthRevision: users.Revision, AuthEnabled: c.protected || users.IsEnforced, Access: access,
 		Etcd: server.String(), File: &File{file}, Size: int64(len(file)),
 		Present: &archive.Hash{Hash: HashOf(c.history.Keys(revision)), Revision: revision, Compact: revision},
 	}, err
 }
 
-// snapshotAt is a snapshot of an earlier revision of a database that ends with last.
-func (c *Cluster) snapshotAt(revision, last int64, server states.Version) (archive.Database, error) {
-	if revision < c.compacted || revision > last {
+// snapshotAt is a snapshot of an earlier revision of a database that has applied a log of some length.
+func (c *Cluster) snapshotAt(revision int64, length uint64, server states.Version) (archive.Database, error) {
+	if revision < c.compacted || revision > c.revisionAt(length) {
 		return archive.Database{}, archive.ErrCompacted
 	}
-	return c.snapshot(revision, server)
+	return c.snapshot(revision, length, server)
 }
 
 // Stopped is the data directory of a server that has stopped. It implements [archive.Etcd], as the type of that name does.
@@ -109,16 +116,15 @@ func (d *disk) written() uint64 {
 
 func (d *disk) withLog() *Data {
 	data := d.cluster.data(d.cluster.revisionAt(d.index))
+	data.Users = d.cluster.storedUsers(d.index)
 	data.Logged = data.Revision - d.cluster.revisionAt(d.written())
 	return data
 }
 
 // Kept returns the newest data of a cluster that was set aside on the instance, with its whole log.
 func (n *Node) Kept(cluster uint64) (*Data, error) {
-	for _, d := range slices.Backward(n.allAside()) {
-		if d.state == states.DiskMember && d.damage == intact && d.cluster.id == cluster {
-			return d.withLog(), nil
-		}
+	if d := n.keptDisk(cluster); d != nil {
+		return d.withLog(), nil
 	}
 	return nil, fmt.Errorf("this instance has no data of cluster %x", cluster)
 }
@@ -142,7 +148,11 @@ func (s *Stopped) Last() (*Cluster, int64) { return s.disk.cluster, s.revision }
 // State implements [archive.Etcd].
 func (s *Stopped) State(context.Context) (archive.State, error) {
 	c := s.disk.cluster
-	return archive.State{Cluster: c.id, Revision: s.revision, AuthRevision: c.auth, AuthEnabled: c.protected || c.enforced, Final: true}, nil
+	users := c.usersAt(s.disk.written())
+	return archive.State{
+		Cluster: c.id, Revision: s.revision, Final: true,
+		AuthRevision: users.Revision, AuthEnabled: c.protected || users.IsEnforced,
+	}, nil
 }
 
 // FinalState is [archive.Stopped.FinalState].
@@ -177,12 +187,12 @@ func (s *Stopped) LeaseTTLs(_ context.Context, ids []int64) (map[int64]int64, er
 
 // Snapshot implements [archive.Etcd].
 func (s *Stopped) Snapshot(context.Context) (archive.Database, error) {
-	return s.disk.cluster.snapshot(s.revision, s.disk.ran)
+	return s.disk.cluster.snapshot(s.revision, s.disk.written(), s.disk.ran)
 }
 
 // SnapshotAt implements [archive.Etcd].
 func (s *Stopped) SnapshotAt(_ context.Context, revision int64) (archive.Database, error) {
-	return s.disk.cluster.snapshotAt(revision, s.revision, s.disk.ran)
+	return s.disk.cluster.snapshotAt(revision, s.disk.written(), s.disk.ran)
 }
 
 // HashKV implements [archive.Etcd].
@@ -243,7 +253,7 @@ func (r *records) Next(context.Context, time.Duration) ([]*mvccpb.Event, error) 
 }
 
 // Restore puts data on the empty disk of an instance, as that of the only member of a new cluster. `etcdutl snapshot restore` writes such
-// data with --bump-revision and --mark-compacted, and package datadir moves it to its place. Users and roles are not restored here.
+// data with --bump-revision and --mark-compacted, and package datadir moves it to its place.
 func (n *Node) Restore(data *Data, start states.StartEtcd) error {
 	w := n.world
 	w.Advance()

@@ -31,8 +31,8 @@ func (w *World) Corrupt(instanceID string) { w.Spoil(instanceID, BadLog) }
 func (w *World) Spoil(instanceID string, damage Damage) {
 	w.Crash(instanceID)
 	if n := w.find(instanceID); n != nil && n.disk.state == states.DiskMember {
+		n.destroys(n.disk)
 		n.disk.damage = damage
-		w.destructions++
 		w.settle()
 	}
 }
@@ -41,8 +41,8 @@ func (w *World) Spoil(instanceID string, damage Damage) {
 func (w *World) Tear(instanceID string) {
 	w.Crash(instanceID)
 	if n := w.find(instanceID); n != nil && n.disk.state == states.DiskMember {
+		n.destroys(n.disk)
 		n.disk.state, n.disk.damage = states.DiskBroken, BadLog
-		w.destructions++
 		w.settle()
 	}
 }
@@ -57,9 +57,9 @@ func (w *World) Forget(c *Cluster) {
 func (w *World) LoseDisk(instanceID string) {
 	w.Crash(instanceID)
 	if n := w.find(instanceID); n != nil {
+		n.destroys(append(n.allAside(), n.disk)...)
 		n.disk, n.aside, n.kept = &disk{state: states.DiskEmpty}, nil, nil
 		n.volumes++
-		w.destructions++
 		w.settle()
 	}
 }
@@ -74,8 +74,8 @@ func (w *World) CopyDisk(from, to string) {
 		return
 	}
 	d := source.copyData()
+	target.destroys(target.disk)
 	target.disk = &d
-	w.destructions++
 	w.settle()
 }
 

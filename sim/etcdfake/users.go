@@ -107,9 +107,36 @@ func (c *Cluster) Users() *Users {
 	return &u
 }
 
+// pastUsers are the users of a log up to a length.
+type pastUsers struct {
+	upTo  uint64
+	users *Users
+}
+
+// usersAt returns the users and roles in a log of some length.
+func (c *Cluster) usersAt(length uint64) *Users {
+	i := slices.IndexFunc(c.pastUsers, func(p pastUsers) bool { return length <= p.upTo })
+	if i < 0 || length >= c.index || !c.world.StoresUsers {
+		return c.Users()
+	}
+	return c.pastUsers[i].users
+}
+
+// storedUsers is usersAt for a copy of the data; nil unless [Options.StoresUsers] is set.
+func (c *Cluster) storedUsers(length uint64) *Users {
+	if !c.world.StoresUsers {
+		return nil
+	}
+	return c.usersAt(length)
+}
+
 // ChangeUsers applies requests of root.
-func (c *Cluster) ChangeUsers(changes ...grants.Change) {
+func (c *Cluster) ChangeUsers(changes ...grants.Change) { c.changeUsers(c.enforced, changes...) }
+
+func (c *Cluster) changeUsers(isEnforced bool, changes ...grants.Change) {
+	c.pastUsers = append(c.pastUsers, pastUsers{c.index, c.Users()})
 	u := c.Users()
+	u.IsEnforced = isEnforced
 	for _, change := range changes {
 		u.Change(change)
 		c.grow(1)
@@ -125,6 +152,9 @@ func (c *Cluster) Store(key string, size int64) {
 	c.users.stored[key] = size
 	c.putBytes += float64(size)
 }
+
+// Stored returns the size of a key.
+func (u *Users) Stored(key string) int64 { return u.stored[key] }
 
 // OpenWatch opens a watch, if the server serves and permits it. It lasts as long as its connection.
 func (n *Node) OpenWatch(r Right) {
@@ -217,6 +247,3 @@ func (c *client) Size(_ context.Context, endpoint string, ranges []grants.Permis
 func (c *client) SampleWrites(_ context.Context, endpoint string, over time.Duration, _ func(string, int)) (time.Duration, error) {
 	return over, c.asRoot(Measure, []string{endpoint}, func(*process) error { return nil })
 }
-
-// Receipts returns the keys in which the daemons confirm removals.
-func (c *Cluster) Receipts() []effects.EtcdKey { return c.under(effects.ReceiptKeys) }

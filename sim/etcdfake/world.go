@@ -9,6 +9,10 @@ import (
 
 // Options are how long things take, and which versions are installed. Zero values are replaced by those of a small etcd.
 type Options struct {
+	// StoresUsers says that snapshots and other copies of the data have the users and roles. That
+	// takes time, which only a run that changes access needs to spend.
+	StoresUsers bool
+
 	Now        func() time.Time
 	StartDelay time.Duration // from the start of the process until it listens
 	StopDelay  time.Duration // from SIGTERM until the process is gone
@@ -29,18 +33,18 @@ type World struct {
 	// Large is how long a new member takes to receive a database of gigabytes; zero for a small one. It can be changed at any time.
 	Large time.Duration
 
-	nodes        []*Node          // in order of appearance
-	byAddress    map[string]*Node // never ranged over
-	clusters     []*Cluster       // in order of appearance
-	links        map[link]linkState
-	cutLinks     []link // in order; some can be restored since
-	incidents    []Incident
-	next         time.Time // when something becomes due; zero if nothing does
-	lastPID      int
-	wrongs       int // how often the data of a member was changed
-	lastLease    int64
-	destructions int
-	revision     uint64
+	nodes     []*Node          // in order of appearance
+	byAddress map[string]*Node // never ranged over
+	clusters  []*Cluster       // in order of appearance
+	links     map[link]linkState
+	cutLinks  []link // in order; some can be restored since
+	incidents []Incident
+	next      time.Time // when something becomes due; zero if nothing does
+	lastPID   int
+	wrongs    int // how often the data of a member was changed
+	lastLease int64
+	destroyed []Content // see [World.Destroyed]
+	revision  uint64
 }
 
 // New makes an empty world.

@@ -24,17 +24,22 @@ var reads = []string{"Describe", "List"}
 // ChangesOfAWS are the calls that change something in AWS.
 var ChangesOfAWS = []string{
 	"ChangeResourceRecordSets", "PutObject", "RecordLifecycleActionHeartbeat", "CompleteLifecycleAction", "SetInstanceHealth",
-	"AuthorizeSecurityGroupIngress", "RevokeSecurityGroupIngress",
+	"AuthorizeSecurityGroupIngress", "RevokeSecurityGroupIngress", "RebootInstances",
+	putRemoval, putUsers, putVolumes, putFinalState, putNotice,
 }
 
 // ChangesOfEtcd are the calls that change something in etcd.
-var ChangesOfEtcd = []string{"AddMember", "UpdateMember", "RemoveMember", "PromoteMember", "MoveLeader", "HoldLock", "ReleaseLock", "Swap", "Advance", "Compact", "Defragment", "Disarm"}
+var ChangesOfEtcd = []string{
+	"AddMember", "UpdateMember", "RemoveMember", "PromoteMember", "MoveLeader", "HoldLock", "ReleaseLock", "Swap",
+	"Advance", "Compact", "Defragment", "Disarm", "EnableAuth", "ChangeUsers", "RaiseAlarm",
+}
 
 // commands are what a daemon can die right after.
-var commands = slices.Concat(ChangesOfAWS, []string{
+var commands = slices.Concat(ChangesOfAWS, localPoints(), []string{
 	"add member", "update member", "remove member", "promote member", "move leader", "advance log", "defragment", "disarm", "start etcd", "stop etcd",
 	"take " + effects.UpgradeLockKey, "release " + effects.UpgradeLockKey, "take " + effects.UpgradeHaltKey, "release " + effects.UpgradeHaltKey,
-	"take " + effects.HistoryKey,
+	"take " + effects.HistoryKey, "take " + effects.MigrationKey, "compact", "raise alarm",
+	"enable authentication", "change users", "write receipt", "record certificates",
 	"set data aside", "delete what was set aside", "keep data", "record start", "record joined", "restore data",
 })
 
@@ -83,11 +88,7 @@ func (f *Injector) AWSCall(c awsfake.Call) awsfake.Fault {
 	if c.Service == "imds" {
 		at = atIMDS
 	}
-	site := c.Action
-	if _, is := world.ToArchive(c); is {
-		site = "archive " + site // it is no command of the daemon
-	}
-	e, ok := f.strikes(d.Node, at, site)
+	e, ok := f.strikes(d.Node, at, siteOf(c))
 	switch {
 	case ok && f.interrupts(d, &e):
 		return awsfake.Fault{}
@@ -102,10 +103,7 @@ func (f *Injector) AWSCall(c awsfake.Call) awsfake.Fault {
 
 // Answered is called after a call to AWS took effect. A daemon that is to die after the call dies here.
 func (f *Injector) Answered(c awsfake.Call) {
-	if _, is := world.ToArchive(c); is {
-		return
-	}
-	if d := f.caller(c.Caller); d != nil && changes[c.Action] {
+	if d := f.caller(c.Caller); d != nil && d.DiesAfter && changes[siteOf(c)] {
 		f.crashAfter(d)
 	}
 }

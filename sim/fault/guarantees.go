@@ -22,7 +22,11 @@ const longRun = 0.02
 // migrates is the part of the runs that begin with a migration.
 const migrates = 0.1
 
-// drawGuarantees draws a plan of the first tier. It has no rates: [Injector.strikeWhenWhole] draws its faults.
+// changesAccess is the part of the runs in which an operator changes access between and during the failures.
+const changesAccess = 0.5
+
+// drawGuarantees draws a plan of the first tier. [Injector.strikeWhenWhole] draws its failures,
+// and its only rate is that of the changes of access.
 func drawGuarantees(seed uint64) plan.Plan {
 	s := plan.NewRandom(seed, "guarantees")
 	p := plan.Plan{
@@ -44,6 +48,9 @@ func drawGuarantees(seed uint64) plan.Plan {
 	}
 	if s.Chance(migrates) {
 		p.External, p.Finish = 3, plan.Span(s.Between(2*time.Minute, 6*time.Minute))
+	}
+	if plan.NewRandom(seed, "access").Chance(changesAccess) {
+		p.Rates = []plan.Rate{{Kind: world.AccessChanges, Every: plan.Span(time.Minute)}}
 	}
 	return p
 }
@@ -76,12 +83,13 @@ func overlap(s *plan.Random, first *plan.Fault) time.Duration {
 	return time.Duration(s.Rate(float64(100*time.Millisecond), float64(most)))
 }
 
-// last returns the newest fault; zero if there is none.
+// last returns the newest failure; zero if there is none.
 func (f *Injector) last() plan.Fault {
-	if len(f.Happened) == 0 {
+	failures := f.world.History.Failures
+	if len(failures) == 0 {
 		return plan.Fault{}
 	}
-	return f.Happened[len(f.Happened)-1]
+	return failures[len(failures)-1]
 }
 
 // strikeRow makes a fault of a random row, unless it is impossible now. It returns the newest fault.

@@ -181,7 +181,7 @@ func (f *Injector) record(e plan.Fault) {
 	w := f.world
 	f.Happened = append(f.Happened, e)
 	w.History.IsTampered = w.History.IsTampered || byName[e.Kind].tampers
-	if w.Plan.Tier == plan.Guarantees {
+	if w.Plan.Tier == plan.Guarantees && e.Kind != world.AccessChanges {
 		w.History.Failures, w.History.IsSettled = append(w.History.Failures, e), false
 	}
 	w.Note(e.Kind.String())

@@ -38,6 +38,15 @@ const (
 	ArchiveGap
 	RestoredAfterLoss
 	DifferentRejoined
+	RemovalInGuarantees
+	DismissalRestored
+	GrantRestored
+	ApplicationStopped
+	VolumesRecorded
+	FinalStateRecorded
+	LastCopyInBin
+	LossInWindow
+	InstanceRebooted
 	Goals // how many there are
 )
 
@@ -75,6 +84,15 @@ var goalNames = [Goals]string{
 	RestoredAfterLoss:    "a lost cluster was restored from its archive",
 	DifferentRejoined:    "a member with other data than the majority rejoined",
 	PeerRevoked:          "the rule for an address of another region was revoked",
+	RemovalInGuarantees:  "a removal of access was judged in the tier of the guarantees",
+	DismissalRestored:    "a user that was removed stayed out of a restored cluster",
+	GrantRestored:        "a restored cluster had the grants of the cluster before it",
+	ApplicationStopped:   "an application was stopped at its size limit",
+	VolumesRecorded:      "the volumes of a member were recorded in the archive",
+	FinalStateRecorded:   "the final state of a member was recorded in the archive",
+	LastCopyInBin:        "the Recycle Bin kept the volume with the last copy of a write",
+	LossInWindow:         "writes_missing named the time of a write that the cluster lacked",
+	InstanceRebooted:     "a daemon rebooted a failed instance",
 }
 
 func (g Goal) String() string { return goalNames[g] }

@@ -1,17 +1,13 @@
 package world
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/etcd-appliance/etcd-appliance/effects"
-	"github.com/etcd-appliance/etcd-appliance/effects/archive"
 	"github.com/etcd-appliance/etcd-appliance/effects/grants"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/plan"
-	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
 // AccessChanges is the fault for which daemons follow the users and roles.
@@ -35,18 +31,43 @@ type Access struct {
 	Removed []*Removal
 	// Archived are the records of removals that the archive has.
 	Archived grants.Records
-
-	before map[uint64]*etcdfake.Users // the last order, by cluster
+	// AwaitsAuth says that an empty cluster has started, and has not had authentication yet.
+	AwaitsAuth bool
 }
+
+// Ordered says which data has the result of an order.
+type Ordered struct {
+	Cluster, Revision uint64        // the auth revision of that cluster after the order
+	ArchivedAt        time.Duration // when a snapshot first had that revision; 0: none has
+	// MayBeUndone says that the cluster was replaced, and neither the data nor the archive had the order.
+	MayBeUndone bool
+}
+
+// follow is called when a cluster with restored data, or else with none, replaces that of the order.
+func (o *Ordered) follow(c *etcdfake.Cluster, r Restored) {
+	if o.ArchivedAt != 0 && o.ArchivedAt <= r.Begun {
+		return
+	}
+	isInData := r.Cluster == o.Cluster && r.Users >= o.Revision
+	*o = Ordered{Cluster: c.ID(), Revision: c.Users().Revision, MayBeUndone: o.MayBeUndone || !isInData}
+}
+
+// sizeLimit is the limit that the order [Leak] sets.
+const sizeLimit = 1 << 20
 
 // Tenant is an application.
 type Tenant struct {
-	Name      string
-	Users     []string // in the certificates of its IAM roles
-	Keys      []string // one of each prefix
-	IsReader  bool
-	IsTooBig  bool
-	IsUnknown bool // a restore may have undone the last order
+	Name     string
+	Users    []string // in the certificates of its IAM roles
+	Keys     []string // one of each prefix
+	IsReader bool
+	HasLimit bool
+	Ordered  // the last order
+}
+
+// IsTooBig reports whether the application exceeds its size limit.
+func (t *Tenant) IsTooBig(u *etcdfake.Users) bool {
+	return t.HasLimit && u.Stored(t.Keys[0]) > sizeLimit
 }
 
 // Rights returns what the application is meant to be permitted, apart from its size limit.
@@ -65,24 +86,35 @@ func (t *Tenant) Rights() (rights []etcdfake.Right) {
 // Removal is a right that an operator has taken away.
 type Removal struct {
 	etcdfake.Right
-	IsForGood   bool // no later order can give it back
-	IsConfirmed bool // the command has succeeded
+	IsForGood   bool     // no later order can give it back
+	IsConfirmed bool     // the command has succeeded
+	Down        []string // the members of which the command has said that they do not respond
+	IsRestored  bool     // its cluster was replaced by one with restored data
+	Ordered
 }
 
 func (w *World) followsAccess() bool {
 	return w.Plan.Makes(AccessChanges) || slices.ContainsFunc(w.Plan.Script, func(step string) bool { return strings.HasPrefix(step, "access ") })
 }
 
-// FollowCluster forgets what a new cluster need not have kept.
-func (a *Access) FollowCluster(id uint64, isArchived bool) {
-	if a.Cluster == id {
-		return
+// FollowAccess notes what a cluster must have of the orders, if it has replaced the last one.
+func (w *World) FollowAccess(c *etcdfake.Cluster) {
+	a := &w.History.Access
+	if a.Cluster != c.ID() {
+		r, isRestored := w.History.Restored[c.ID()]
+		a.Cluster = c.ID()
+		if !isRestored {
+			a.Apps, a.AwaitsAuth = nil, true
+		}
+		for _, t := range a.Apps {
+			t.follow(c, r)
+		}
+		for _, removal := range a.Removed {
+			removal.follow(c, r)
+			removal.IsRestored = removal.IsRestored || isRestored
+		}
 	}
-	a.Cluster = id
-	a.Removed = slices.DeleteFunc(a.Removed, func(r *Removal) bool { return !r.IsConfirmed || !isArchived })
-	for _, t := range a.Apps {
-		t.IsUnknown = true
-	}
+	a.AwaitsAuth = a.AwaitsAuth && !c.IsEnforced()
 }
 
 func (a *Access) tenant(name string) *Tenant {
@@ -97,12 +129,13 @@ func (a *Access) tenant(name string) *Tenant {
 // The application has opened its watches before.
 func (w *World) OrderAccess(order, name string) bool {
 	c, a := w.Served(), &w.History.Access
-	if c == nil || !c.IsEnforced() || !slices.ContainsFunc(w.Nodes, func(n *Node) bool { return n.Serves() && !n.Etcd.IsOnLoopback() }) || !c.HasQuorum() {
+	on := slices.IndexFunc(w.Nodes, func(n *Node) bool { return n.Serves() && !n.Etcd.IsOnLoopback() })
+	if on < 0 || !c.IsEnforced() || !c.HasQuorum() {
 		return false
 	}
-	a.FollowCluster(c.ID(), w.Plan.Archive > 0)
+	w.FollowAccess(c)
 	t := a.tenant(name)
-	if order != Admit && (len(t.Users) == 0 || t.IsUnknown) {
+	if order != Admit && (len(t.Users) == 0 || t.MayBeUndone) {
 		order = Admit
 	}
 	had := t.Rights()
@@ -113,25 +146,33 @@ func (w *World) OrderAccess(order, name string) bool {
 			}
 		}
 	}
-	if a.before == nil {
-		a.before = map[uint64]*etcdfake.Users{}
-	}
-	a.before[c.ID()] = c.Users()
 	p := c.Users().State().Plan(w.Time())
 	p.Repair(a.Archived)
 	t.order(order, p, c)
 	c.ChangeUsers(p.Changes()...)
 
-	a.Removed = slices.DeleteFunc(a.Removed, func(r *Removal) bool { return !r.IsForGood && slices.Contains(t.Rights(), r.Right) })
+	a.Removed = slices.DeleteFunc(a.Removed, func(r *Removal) bool {
+		return (!r.IsForGood || !w.MustLast(r)) && slices.Contains(t.Rights(), r.Right)
+	})
+	ordered := Ordered{Cluster: c.ID(), Revision: c.Users().Revision}
 	var removed []*Removal
 	for _, r := range had {
-		if !t.IsUnknown && !slices.Contains(t.Rights(), r) {
-			removed = append(removed, &Removal{Right: r, IsForGood: !slices.Contains(t.Users, r.User)})
+		if !t.MayBeUndone && !slices.Contains(t.Rights(), r) {
+			isForGood := !slices.Contains(t.Users, r.User)
+			removed = append(removed, &Removal{Right: r, IsForGood: isForGood, Ordered: ordered})
 		}
 	}
-	t.IsUnknown, a.Removed = false, append(a.Removed, removed...)
-	w.awaitRemoval(c, c.Users().State(), removed, w.Now+10*time.Minute)
+	t.Ordered, a.Removed = ordered, append(a.Removed, removed...)
+	if len(removed) > 0 {
+		w.lockOut(w.Nodes[on], c, removed)
+	}
 	return true
+}
+
+// MustLast reports whether a removal cannot have been undone. With an archive, a command that
+// succeeds promises that.
+func (w *World) MustLast(r *Removal) bool {
+	return !r.MayBeUndone || (r.IsConfirmed && w.Plan.Archive > 0)
 }
 
 func (t *Tenant) order(order string, p *grants.Plan, c *etcdfake.Cluster) {
@@ -149,17 +190,17 @@ func (t *Tenant) order(order string, p *grants.Plan, c *etcdfake.Cluster) {
 		return
 	case Dismiss:
 		p.Dismiss(t.Name)
-		t.Users, t.IsTooBig = nil, false
+		t.Users, t.HasLimit = nil, false
 		return
 	case Leak:
-		p.SetMaxSize(t.Name, 1<<20)
-		c.Store(keys[0], 2<<20)
-		t.IsTooBig = true
+		p.SetMaxSize(t.Name, sizeLimit)
+		c.Store(keys[0], 2*sizeLimit)
+		t.HasLimit = true
 		return
 	}
-	if order == Unlimit || t.IsUnknown {
+	if order == Unlimit || t.MayBeUndone {
 		p.SetMaxSize(t.Name, 0)
-		t.IsTooBig = false
+		t.HasLimit = false
 	}
 	var permissions []grants.Permission
 	for _, key := range t.Keys {
@@ -173,49 +214,4 @@ func (t *Tenant) order(order string, p *grants.Plan, c *etcdfake.Cluster) {
 			t.Users = append(t.Users, p.After.Records().UserOf(role))
 		}
 	}
-}
-
-// awaitRemoval waits for every voter's receipt, as the command does. It leaves the archive to the leader.
-func (w *World) awaitRemoval(c *etcdfake.Cluster, after *grants.State, removed []*Removal, end time.Duration) {
-	if len(removed) == 0 || w.Now > end || w.Served() != c {
-		return
-	}
-	receipts := effects.ReceiptsIn(c.Receipts(), c.Users().State().Records())
-	lacksReceipt := slices.ContainsFunc(c.Members(), func(m states.Member) bool {
-		return !m.Learner && !slices.ContainsFunc(receipts, func(r states.Receipt) bool { return r.Member == m.ID && r.Epoch.Removals >= after.Removals() })
-	})
-	if lacksReceipt || (w.Plan.Archive > 0 && len(after.Records().Removals().Without(w.History.Access.Archived)) > 0) {
-		w.At(time.Second, func() { w.awaitRemoval(c, after, removed, end) })
-		return
-	}
-	for _, r := range removed {
-		r.IsConfirmed = true
-	}
-}
-
-// InheritAccess is less kind than the real one. Only a member's data has the last order, and all other
-// data depends on the archive's removals.
-func (d *database) InheritAccess(ctx context.Context, store archive.Store, c states.RestoreData) error {
-	w := d.daemon.Node.World
-	source := w.Etcd.Cluster(d.from.Cluster)
-	if !w.followsAccess() || source == nil {
-		return nil
-	}
-	users := *source.Users()
-	if older := w.History.Access.before[source.ID()]; older != nil && !c.Kept {
-		users = *older
-	}
-	if store != nil {
-		removals, err := archive.Removals(ctx, store)
-		if err != nil && (!c.Kept || len(c.Replaced) == 0 || c.Replaced[len(c.Replaced)-1] != source.ID()) {
-			return err
-		}
-		p := users.State().Plan(time.Time{})
-		p.Repeat(removals)
-		for _, change := range p.Changes() {
-			users.Change(change)
-		}
-	}
-	d.data.Users = &users
-	return nil
 }

@@ -13,17 +13,25 @@ type Clock struct {
 	rate   float64       // seconds that it gains in a second
 	since  time.Duration // when this rate began
 	gained time.Duration // before that
+
+	worstOffset, worstGain time.Duration // the largest so far, in either direction
 }
 
 // SetRate makes the clock gain so many seconds in a second from now on.
 func (c *Clock) SetRate(rate float64, now time.Duration) {
 	c.gained = c.gain(now)
+	c.worstGain = max(c.worstGain, c.gained.Abs())
 	c.rate = rate
 	c.since = now
 }
 
 // Drifts reports whether the clock runs too fast or too slow.
 func (c *Clock) Drifts() bool { return c.rate != 0 }
+
+// WorstError returns the most by which the clock has ever been wrong for a daemon.
+func (c *Clock) WorstError(now time.Duration) time.Duration {
+	return c.worstOffset + max(c.worstGain, c.gain(now).Abs())
+}
 
 // Elapsed returns the time since the start of the run, as a monotonic clock here has measured it.
 func (c *Clock) Elapsed(now time.Duration) time.Duration { return now + c.gain(now) }
@@ -35,6 +43,7 @@ func (c *Clock) gain(now time.Duration) time.Duration {
 // now returns the time function of a daemon that starts now.
 func (c *Clock) now(w *World) func() time.Time {
 	offset := c.Offset
+	c.worstOffset = max(c.worstOffset, offset.Abs())
 	return func() time.Time {
 		if c.rate == 0 && offset == 0 && c.gained == 0 {
 			return w.Time()

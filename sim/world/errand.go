@@ -3,6 +3,7 @@ package world
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/agent/operation"
 	"github.com/etcd-appliance/etcd-appliance/effects"
 	"github.com/etcd-appliance/etcd-appliance/sim/etcdfake"
+	"github.com/etcd-appliance/etcd-appliance/sim/internal/ledger"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -33,8 +35,14 @@ type Errand struct {
 	Begun   time.Duration
 	Plan    *operation.Plan // nil until it is shown
 	Applied bool            // the claim of that plan may have been written
-	Done    bool
-	Err     error
+	// Replaces is the cluster that had served last then, and Head the last write in the plan's data.
+	Replaces *etcdfake.Cluster
+	Head     ledger.Write
+	// GivesUp are the instances whose writes the operator has agreed to lose.
+	GivesUp []string
+
+	Done bool
+	Err  error
 
 	process *Daemon // has no agent
 	stop    func()
@@ -88,6 +96,11 @@ func (e *Errand) launch(run func(context.Context) error) {
 func (o *Order) At(w *World, ago time.Duration) {
 	o.Request.Target.Time = w.Time().Add(-ago)
 	o.Request.At = o.Request.Target.Time.Format(time.TimeOnly)
+}
+
+// GoesBack reports whether the order asks for older data than the newest.
+func (o *Order) GoesBack() bool {
+	return o.Backup != nil || o.Request.Kept || !o.Request.Target.Time.IsZero()
 }
 
 // LastReplaced returns the cluster whose data the instance has last kept because it was replaced; 0 if there is none.
@@ -238,6 +251,7 @@ func (c *errandClaim) ReplaceClaim(_ context.Context, r states.ClaimRecord) (err
 		w.History.Approvals[r.Token] = true
 		return c.store.ReplaceClaim(context.Background(), r)
 	}
+	e.Replaces, e.Head, e.GivesUp = w.Served(), w.stagedHead(r.Token), e.givenUp()
 	defer func() { // also if the command is killed after its request
 		if errors.Is(err, effects.ErrChanged) {
 			return
@@ -255,6 +269,28 @@ func (c *errandClaim) ReplaceClaim(_ context.Context, r states.ClaimRecord) (err
 		checks.Applied(e, &c.seen)
 	}
 	return err
+}
+
+// givenUp returns the members that the plan names as unknown, and with --abandon-unreachable the
+// instances that the command cannot reach.
+func (e *Errand) givenUp() []string {
+	ids := slices.Clone(e.Plan.Unknown)
+	for _, n := range e.Node.World.Nodes {
+		if e.Abandons && (!n.On || e.Node.Etcd.IsCutFrom(n.Etcd)) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// stagedHead returns the last write in the data that is staged for the cluster with a token.
+func (w *World) stagedHead(token string) ledger.Write {
+	for _, n := range w.Nodes {
+		if staged := n.staged[token]; staged != nil {
+			return ledger.Parse(staged.data.Keys[etcdfake.LedgerKey].Text)
+		}
+	}
+	return 0
 }
 
 // errandEtcd implements [operation.Etcd].

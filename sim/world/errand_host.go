@@ -71,7 +71,7 @@ type errandSources struct{ staging }
 
 func (errandSources) Check() error { return nil }
 
-// CompareAccess finds no difference: the fake has no users but root.
+// CompareAccess finds no difference: only the operator reads its sentences.
 func (errandSources) CompareAccess(context.Context) ([]string, error) { return nil, nil }
 
 func (s errandSources) Aside(cluster uint64) (archiver.Database, error) {
@@ -80,7 +80,6 @@ func (s errandSources) Aside(cluster uint64) (archiver.Database, error) {
 
 // openBackup implements [operation.RestoreRequest.Backup].
 func (e *Errand) openBackup(context.Context, string) (operation.Backup, error) {
-	data := e.Backup.Data()
-	from := &Restored{Begun: e.Node.World.Now, Cluster: e.Backup.Cluster, Revision: data.Revision}
-	return operation.Backup{Name: e.Backup.String(), Data: &toStage{database: database{e.process.beside, data, from, false}}}, nil
+	data := newDatabase(e.process.beside, e.Backup.Data(), Restored{Begun: e.Node.World.Now, Cluster: e.Backup.Cluster})
+	return operation.Backup{Name: e.Backup.String(), Data: &toStage{database: *data}}, nil
 }

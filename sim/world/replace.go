@@ -42,7 +42,7 @@ func (w *World) FailOver() {
 
 // startOver deletes the claim and some types of records, and sets --restore-from.
 func (w *World) startOver(restoreFrom string, types ...string) {
-	w.History.StartedOver = true
+	w.History.StartedOver = w.Ledger.Next()
 	for _, c := range w.Etcd.Clusters() {
 		w.History.Replaced[c.ID()], w.History.Confirmed[c.ID()] = true, true
 	}

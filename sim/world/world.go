@@ -105,7 +105,7 @@ type History struct {
 	Confirmed       map[uint64]bool          // those of them for which an operator has confirmed that
 	Plans           map[string]*Errand       // the commands that may have changed the claim, by the token of their plan
 	Approvals       map[string]bool          // by the token of a claim that has asked for one: whether an operator has given it
-	StartedOver     bool                     // an operator has deleted the claim, to start with other data
+	StartedOver     ledger.Write             // the next write when an operator last started over; 0: none has
 	Operated        bool                     // an operator has run a command
 	Committed       bool                     // an operator has committed to a migration, and has not canceled it since
 	Finished        bool                     // migrate finish has removed the last old member
@@ -128,6 +128,9 @@ type Faults interface {
 	Answered(c awsfake.Call)                               // right after a call to AWS took effect
 	EtcdCall(c etcdfake.Call) etcdfake.Fault               // what happens to a call to etcd
 	Command(d *Daemon, name string) (after func())         // right before a command takes effect; after is called right after it
+
+	// Execute is Command for a local command of the rules, unless a port has its point of injection.
+	Execute(d *Daemon, c states.Command) (after func())
 }
 
 // Checks look at the world from outside, never at what a daemon believes.
@@ -160,6 +163,8 @@ func New(p plan.Plan, o Options, maxStale time.Duration) *World {
 	w.Trace = newTrace(w, o)
 	elections := plan.NewRandom(p.Seed, "elections").State
 	w.Etcd = etcdfake.New(etcdfake.Options{
+		StoresUsers: w.followsAccess(),
+
 		Now:   w.Time,
 		Fault: func(c etcdfake.Call) etcdfake.Fault { return w.Faults.EtcdCall(c) },
 		Election: func(cluster, term uint64) time.Duration { // from its own random numbers, so that one more election does not change the next
