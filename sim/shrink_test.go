@@ -99,12 +99,51 @@ func TestRegressionPlans(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if r := Run(world.Options{Plan: &p}); r.Violation != nil {
-				t.Errorf("\n%v", r.Violation) // an invariant has a line of its own, as for seeds
-			} else if r.Excused != "" && !strings.HasPrefix(filepath.Base(path), "L7-") {
+			r := Run(world.Options{Plan: &p})
+			if r.Violation != nil {
+				t.Fatalf("\n%v", r.Violation) // an invariant has a line of its own, as for seeds
+			}
+			if r.Excused != "" && !strings.HasPrefix(filepath.Base(path), "L7-") {
 				t.Errorf("excused: %s", r.Excused)
 			}
+			for _, f := range missedFaults(&r) {
+				t.Errorf("%v does not happen: aim it again, drop it, or replace the plan with a scenario", f)
+			}
 		})
+	}
+}
+
+// missedFaults returns the faults that the plan of a run lists, and that have not happened.
+func missedFaults(r *result.Result) (missed []plan.Fault) {
+	left := slices.Clone(r.Faults)
+	for _, listed := range r.Plan.Only {
+		i := slices.IndexFunc(left, func(f plan.Fault) bool {
+			if fault.StrikesCalls(f.Kind) { // it gets the moment of the call that it strikes
+				f.At, f.Nth = listed.At, listed.Nth
+			}
+			return f == listed
+		})
+		if i < 0 {
+			missed = append(missed, listed)
+		} else {
+			left = slices.Delete(left, i, i+1)
+		}
+	}
+	return missed
+}
+
+func TestMissedFaults_AreThoseWithoutATarget(t *testing.T) {
+	t.Parallel()
+	p := plan.Plan{Nodes: 1, Claim: "route53", Loss: states.HaltOnTotalLoss, Chaos: plan.Span(2 * time.Minute)}
+	p.Only = []plan.Fault{
+		{Kind: fault.EtcdCrash, At: plan.Span(time.Minute), Node: 1},
+		{Kind: fault.DaemonCrash, Node: 1, Site: "start etcd", Command: 1},
+		{Kind: fault.EtcdCrash, At: plan.Span(time.Minute), Node: 2},
+		{Kind: fault.DaemonCrash, Node: 1, Site: "add member", Command: 1},
+	}
+	r := Run(world.Options{Plan: &p})
+	if missed := missedFaults(&r); !slices.Equal(missed, p.Only[2:]) {
+		t.Errorf("missed: %v", missed)
 	}
 }
 
