@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcd-appliance/etcd-appliance/effects/archive"
@@ -21,6 +22,8 @@ const headerTimeout = 5 * time.Second
 type Files interface {
 	// OwnAccess reads the data that is being restored.
 	OwnAccess() (*archive.Access, error)
+	// Origin returns the folder of the archive from which that data was built; empty if none.
+	Origin() (folder string, first int64)
 	// KeptAccess returns nil unless this instance has readable data of a cluster.
 	KeptAccess(cluster uint64) *archive.Access
 	// FetchAccess reads the first intact snapshot. It returns nil if there is none.
@@ -51,7 +54,7 @@ func (h *Heir) Inherit(ctx context.Context, files Files, store archive.Store, c 
 	}
 	for _, cluster := range slices.Backward(c.Replaced) {
 		var known *archive.Access
-		if slices.Contains(c.Clusters, cluster) {
+		if mayBeFrom(files, cluster, &c) {
 			known = own
 		}
 		newest, err := from.newest(ctx, cluster, known)
@@ -119,6 +122,14 @@ func (h *Heir) Access(own func() (*archive.Access, error)) (access *archive.Acce
 		return nil, fmt.Errorf("write the users and roles: %w", err)
 	}
 	return access, nil
+}
+
+// mayBeFrom reports whether the restored data can be that of a cluster. A restore that takes over from
+// another one also names that one's cluster, which may have been lost before it had any data.
+func mayBeFrom(files Files, cluster uint64, c *states.RestoreData) bool {
+	folder, _ := files.Origin()
+	i := slices.Index(c.Clusters, cluster)
+	return i >= 0 && (i == len(c.Clusters)-1 || strings.HasPrefix(folder, archive.ClusterID(cluster)))
 }
 
 // isSideLine reports whether the data is from an archived cluster that this group has not replaced, such
