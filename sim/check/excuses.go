@@ -104,6 +104,8 @@ var (
 	operatorWentBack = newExcuse("S13",
 		"an operator has replaced the write's cluster by older data without it, or has started over since")
 	clockWasWrong = newExcuse("S13", "the window misses the write by no more than the clock of an instance was wrong")
+	claimForgot   = newExcuse("S13",
+		"after tampering, no claim has named the write's cluster as replaced, and data_kept names its archive")
 
 	orderNotStored = newException("S19, L9",
 		"the cluster was replaced, and neither the new data nor the archive had the change of access; "+

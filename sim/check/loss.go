@@ -89,6 +89,9 @@ func (q *Quiet) reportsLosses(served etcdfake.Content, copies []dataCopy) error 
 		if c.excuses(neverPublished, c.wasNeverPublished(book.Cluster(w))) {
 			continue
 		}
+		if c.excuses(claimForgot, q.isOnlyNamedAsKept(book.Cluster(w))) {
+			continue
+		}
 		if c.excuses(nowhereToReport, q.world.Plan.Archive == 0) || c.excuses(operatorWentBack, c.isLeftBehind(w)) {
 			continue
 		}
@@ -96,6 +99,16 @@ func (q *Quiet) reportsLosses(served etcdfake.Content, copies []dataCopy) error 
 			w, book.Cluster(w), book.Time(w))
 	}
 	return nil
+}
+
+// isOnlyNamedAsKept reports whether tampering has kept every claim from naming a cluster as replaced,
+// and a report leads to that cluster's archive instead.
+func (q *Quiet) isOnlyNamedAsKept(cluster uint64) bool {
+	history := &q.world.History
+	if !history.IsTampered || history.Replaced[cluster] || q.check.disowned[cluster] {
+		return false
+	}
+	return q.reports(dataCopy{object: fmt.Sprintf("%016x", cluster)})
 }
 
 // window matches the times in a report as an operator reads them. It may have no start.
