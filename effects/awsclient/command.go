@@ -39,6 +39,12 @@ func ForCommand(ctx context.Context, askCode func(device string) (string, error)
 	return context.WithValue(ctx, commandKey{}, &command{askCode: askCode})
 }
 
+// WithSettings is [ForCommand] with a given configuration, and so without the environment, which
+// parallel tests cannot change.
+func WithSettings(ctx context.Context, settings aws.Config) context.Context {
+	return context.WithValue(ctx, commandKey{}, &command{settings: &settings})
+}
+
 func (c *command) load(ctx context.Context) (aws.Config, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

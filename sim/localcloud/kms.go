@@ -29,7 +29,7 @@ type keyManagement struct {
 }
 
 type signingKey struct {
-	private         *rsa.PrivateKey
+	private         func() (*rsa.PrivateKey, error) // nil for a symmetric key
 	spec            string
 	disabled        bool
 	pendingDeletion bool // its deletion is scheduled
@@ -120,17 +120,15 @@ func (m *keyManagement) createKey(region string, in *kmsRequest) (any, error) {
 		return nil, err
 	}
 	bits := map[string]int{"RSA_2048": 2048, "RSA_3072": 3072}[in.KeySpec]
-	var private *rsa.PrivateKey
-	var err error
+	var private func() (*rsa.PrivateKey, error)
 	switch {
 	case in.KeySpec == "" && in.KeyUsage == "": // the default key, which can only be described here
 		in.KeySpec, in.KeyUsage = "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT"
 	case bits == 0 || in.KeyUsage != signVerify:
 		return nil, awsfake.Error("UnsupportedOperationException", "The local cloud only has RSA keys that sign.")
 	default:
-		if private, err = rsa.GenerateKey(rand.Reader, bits); err != nil {
-			return nil, err
-		}
+		// Generating a key takes a fifth of a second, and most tests of the stack never use theirs.
+		private = sync.OnceValues(func() (*rsa.PrivateKey, error) { return rsa.GenerateKey(rand.Reader, bits) })
 	}
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // it never fails
@@ -272,7 +270,11 @@ func (m *keyManagement) publicKey(region string, in *kmsRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	der, err := x509.MarshalPKIXPublicKey(key.private.Public())
+	private, err := key.private()
+	if err != nil {
+		return nil, err
+	}
+	der, err := x509.MarshalPKIXPublicKey(private.Public())
 	return map[string]any{"KeyId": arn, "KeySpec": key.spec, "KeyUsage": signVerify, "PublicKey": der, "SigningAlgorithms": []string{pkcs1}}, err
 }
 
@@ -292,7 +294,11 @@ func (m *keyManagement) sign(region string, in *kmsRequest) (any, error) {
 	case len(digest) != sha256.Size:
 		return nil, awsfake.Error("ValidationException", "The digest has a wrong length.")
 	}
-	signature, err := rsa.SignPKCS1v15(nil, key.private, crypto.SHA256, digest)
+	private, err := key.private()
+	if err != nil {
+		return nil, err
+	}
+	signature, err := rsa.SignPKCS1v15(nil, private, crypto.SHA256, digest)
 	return map[string]any{"KeyId": arn, "Signature": signature, "SigningAlgorithm": pkcs1}, err
 }
 

@@ -38,10 +38,10 @@ func TestCreate_NamesEveryObstacleOfNewAccount(t *testing.T) {
 	d.cloud.SetAccount(account)
 	d.expect(d.create("InstanceType=m7i-flex.large"), "Creates +the account's service-linked role.*prod is ready")
 	second := Request{Name: "staging", Set: []string{"InstanceType=m7i-flex.large"}, Release: d.release}
-	d.expect(d.session.Create(t.Context(), &second), "!and runs 6;.*--desired-value 18")
+	d.expect(d.session.Create(d.Context(), &second), "!and runs 6;.*--desired-value 18")
 	d.session.DryRun = true
 	second.Force = true
-	d.must(d.session.Create(t.Context(), &second))
+	d.must(d.session.Create(d.Context(), &second))
 	if text := d.out.String(); strings.Contains(text, "service-linked") || !strings.Contains(text, "may run 12 vCPUs") {
 		t.Errorf("want the role to exist, and the quota as a warning:\n%s", text)
 	}

@@ -26,12 +26,12 @@ func TestCreate_PlanStatesResultingAccess(t *testing.T) {
 		if !strings.Contains(assignments, "Source=") {
 			r.Release = d.release
 		}
-		d.expect(d.session.Create(t.Context(), &r), "\nAccess +"+want)
+		d.expect(d.session.Create(d.Context(), &r), "\nAccess +"+want)
 	}
 	r := Request{Name: "prod", Release: d.release, Env: []string{"ETCD_APPLIANCE_AUTHENTICATION=false"}}
-	d.expect(d.session.Create(t.Context(), &r), "!--set Authentication=")
+	d.expect(d.session.Create(d.Context(), &r), "!--set Authentication=")
 	r.Force = true
-	d.expect(d.session.Create(t.Context(), &r), "\nAccess +authentication is off")
+	d.expect(d.session.Create(d.Context(), &r), "\nAccess +authentication is off")
 }
 
 func TestCreate_PromisesPrefixOnlyWithAuthentication(t *testing.T) {

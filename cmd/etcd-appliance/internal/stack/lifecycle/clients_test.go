@@ -120,9 +120,9 @@ func TestChangeSet_ListsInstancesForNewRangeOnlyWithGetAtt(t *testing.T) {
 			d.expect(d.update(Request{}), "Nothing to change") // waits for the stack
 			instances := d.instances()
 
-			c, err := d.session.createChangeSet(t.Context(), d.stack(), "", p.with("ClientCidr", "10.0.0.0/8"), nil)
+			c, err := d.session.createChangeSet(d.Context(), d.stack(), "", p.with("ClientCidr", "10.0.0.0/8"), nil)
 			d.must(err)
-			_, err = d.session.readChangeSet(t.Context(), c) // as CloudFormation shows it
+			_, err = d.session.readChangeSet(d.Context(), c) // as CloudFormation shows it
 			d.must(err)
 			if effect := c.effectOnInstances(); (effect != notReplaced) != isListed {
 				t.Errorf("the change set says that the instances %s", effect)

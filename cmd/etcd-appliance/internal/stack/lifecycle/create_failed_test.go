@@ -45,7 +45,7 @@ func nameOf(r *http.Request) string {
 
 func (d *desk) connect() *link {
 	l, cloud := &link{}, d.cloud.Handler()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	d.through(func(w http.ResponseWriter, r *http.Request) {
 		name := nameOf(r)
 		l.mu.Lock()
 		if !slices.Contains(l.requests, name) {
@@ -64,9 +64,7 @@ func (d *desk) connect() *link {
 		}
 		onCut()
 		w.WriteHeader(http.StatusTeapot)
-	}))
-	d.Cleanup(server.Close)
-	d.Setenv("AWS_ENDPOINT_URL", server.URL)
+	})
 	return l
 }
 
@@ -125,19 +123,20 @@ func (d *desk) keyPolicy(key string) string {
 
 // The second attempt makes every request of a first one, and those that clean up.
 func TestCreate_FinishesAfterAnyRequestHasFailed(t *testing.T) {
-	attempt := func(t *testing.T, at string, arrives bool) []string {
-		d := newDesk(t)
+	t.Parallel()
+	attempt := func(d *desk, at string, arrives bool) []string {
+		t := d.T
 		key := d.existingKey()
 		d.failsAfterClaim(key)
 		l := d.connect()
-		_ = d.session.Create(l.cut(t.Context(), at, arrives), &Request{Name: "prod", Set: []string{key}, Release: d.release})
+		_ = d.session.Create(l.cut(d.Context(), at, arrives), &Request{Name: "prod", Set: []string{key}, Release: d.release})
 		if wasCut := l.mend(); wasCut != (at != "") {
 			t.Fatalf("the link was cut: %t\n%s", wasCut, &d.out)
 		}
 		requests := slices.Clone(l.requests)
 		d.expect(d.create(key), "Clients in")
 		k := d.stack()
-		claim, err := readClaim(t.Context(), k.retained().zone, "prod")
+		claim, err := readClaim(d.Context(), k.retained().zone, "prod")
 		if d.must(err); !k.isComplete() || claim.Exists != states.No {
 			t.Errorf("the stack is %s, and the claim is %+v", k.StackStatus, claim)
 		}
@@ -147,14 +146,14 @@ func TestCreate_FinishesAfterAnyRequestHasFailed(t *testing.T) {
 		return requests
 	}
 	var requests []string
-	t.Run("none", func(t *testing.T) { requests = attempt(t, "", false) })
+	t.Run("none", func(t *testing.T) { requests = attempt(newSerialDesk(t), "", false) })
 	if len(requests) < 20 {
 		t.Fatalf("only these requests were seen: %v", requests)
 	}
 	for _, name := range requests {
-		t.Run(name, func(t *testing.T) { attempt(t, name, false) })
+		t.Run(name, func(t *testing.T) { attempt(newDesk(t), name, false) })
 		if !regexp.MustCompile(`Describe|Get|List|^GET|^HEAD`).MatchString(name) {
-			t.Run(name+" without a response", func(t *testing.T) { attempt(t, name, true) })
+			t.Run(name+" without a response", func(t *testing.T) { attempt(newDesk(t), name, true) })
 		}
 	}
 }
@@ -221,7 +220,7 @@ func TestCreate_KeepsClaimOfAFailedAttemptThatHasArchived(t *testing.T) {
 	left := d.stack().retained()
 	d.put(left.bucket, snapshot)
 	d.expect(d.create(), "restored from.*up to 12 hours.*prod is ready")
-	if claim, err := readClaim(t.Context(), left.zone, "prod"); err != nil || claim.Exists != states.Yes {
+	if claim, err := readClaim(d.Context(), left.zone, "prod"); err != nil || claim.Exists != states.Yes {
 		t.Errorf("the claim is %+v, %v", claim, err)
 	}
 }

@@ -19,7 +19,7 @@ func TestCopy_HasTheSettingsAndNoneOfTheAccess(t *testing.T) {
 	d.running("VolumeSize=30", "AlarmEmail=ana@example.org", "OperatorRole=arn:aws:iam::123456789012:role/on-call", "Settings=ETCD_APPLIANCE_DNS_TTL=2s")
 	original := d.stack()
 	d.expect(d.copy(Request{Set: []string{"InstanceCount=1"}}), "none of the original's users.*the keys of prod at revision 100.*staging is ready")
-	k, err := d.session.describe(t.Context(), "staging")
+	k, err := d.session.describe(d.Context(), "staging")
 	d.must(err)
 	for name, want := range map[string]string{
 		"VolumeSize": "30", "Settings": "ETCD_APPLIANCE_DNS_TTL=2s", "InstanceCount": "1", "SourceSha256": original.parameters["SourceSha256"],
@@ -36,7 +36,7 @@ func TestCopy_HasTheSettingsAndNoneOfTheAccess(t *testing.T) {
 	d.expect(d.copy(Request{}), "!staging exists, and keeps its data")
 
 	d.put(k.retained().bucket, strings.Replace(snapshot, "prod", "staging", 1))
-	d.must(d.session.Delete(t.Context(), Deletion{Name: "staging", Force: true}))
+	d.must(d.session.Delete(d.Context(), Deletion{Name: "staging", Force: true}))
 	d.expect(d.copy(Request{}), "!named staging has left its data.*delete staging --purge")
 }
 
@@ -51,9 +51,9 @@ func TestCopy_RefusesMistakes(t *testing.T) {
 	} {
 		d.expect(d.copy(r), "!"+want)
 	}
-	d.expect(d.session.Create(t.Context(), &Request{Name: "staging", At: time.Now()}), "!--at needs a cluster to copy")
+	d.expect(d.session.Create(d.Context(), &Request{Name: "staging", At: time.Now()}), "!--at needs a cluster to copy")
 	typo := Request{Name: "staging", Release: d.release, Set: []string{"RestoreFrom=s3://" + d.stack().retained().bucket + "/prdo"}}
-	d.expect(d.session.Create(t.Context(), &typo), "!/prdo has no backup")
+	d.expect(d.session.Create(d.Context(), &typo), "!/prdo has no backup")
 }
 
 // IAM limits the inline policies of a role to 10,240 characters together, without white space. A copy

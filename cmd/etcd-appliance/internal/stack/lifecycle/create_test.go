@@ -103,7 +103,7 @@ func TestCreate_RefusesBadInput(t *testing.T) {
 		if r.Release = d.release; r.Name == "" {
 			r.Name = "prod"
 		}
-		d.expect(d.session.Create(t.Context(), &r), "!"+want)
+		d.expect(d.session.Create(d.Context(), &r), "!"+want)
 	}
 	if d.stack() != nil {
 		t.Error("the stack exists")

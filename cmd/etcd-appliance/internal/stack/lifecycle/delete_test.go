@@ -24,7 +24,7 @@ import (
 func TestDelete_KeepsWhatCreateNeeds(t *testing.T) {
 	d := newDesk(t)
 	d.running("VolumeSize=40")
-	first, _ := d.session.existing(t.Context(), d.stack().retained())
+	first, _ := d.session.existing(d.Context(), d.stack().retained())
 	for range 2 {
 		role := d.stack().resources["Role"]
 		d.session.Yes, d.session.In = false, strings.NewReader(" prod \n")
@@ -212,10 +212,10 @@ func TestPurge_EndsTheOfferToBringItBack(t *testing.T) {
 				d.must(d.delete(Deletion{Purge: purge}))
 				d.out.Reset()
 				d.must(d.delete(Deletion{}))
-				listed, err := d.session.List(t.Context())
+				listed, err := d.session.List(d.Context())
 				d.must(err)
 				k := cluster.Stack{Name: "prod", Variables: map[string]string{}}
-				Directory{}.AddDeleted(t.Context(), &k)
+				Directory{}.AddDeleted(d.Context(), &k)
 				for what, offers := range map[string]bool{
 					"delete": strings.Contains(d.out.String(), "create prod"), "list": len(listed) > 0, "status": strings.Contains(cli.HintOf(k.Missing()), "create prod"),
 				} {

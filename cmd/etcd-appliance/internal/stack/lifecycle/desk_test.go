@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,6 +17,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
@@ -24,11 +27,11 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/cluster/connect"
-	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/instance/instancetest"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/ui"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/cli"
 	"github.com/etcd-appliance/etcd-appliance/cmd/internal/config"
+	"github.com/etcd-appliance/etcd-appliance/effects/awsclient"
 	"github.com/etcd-appliance/etcd-appliance/effects/issued"
 	"github.com/etcd-appliance/etcd-appliance/sim/awsfake"
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud"
@@ -43,6 +46,7 @@ type desk struct {
 	session Session
 	out     strings.Builder
 	release string
+	aws     aws.Config // of the operator's next command
 
 	failing      sync.Map // errors by action
 	silent       atomic.Bool
@@ -67,7 +71,13 @@ const (
 	snapshot  = "prod/snapshot/0000000000000001/00000000000000000100-20260101T000000Z.db.zst"
 )
 
+// newDesk also makes the test parallel, because each desk has its own cloud.
 func newDesk(t *testing.T) *desk {
+	t.Parallel()
+	return newSerialDesk(t)
+}
+
+func newSerialDesk(t *testing.T) *desk {
 	d := &desk{T: t, release: rigtest.Release(t, "1")}
 	var err error
 	d.cloud, err = localcloud.New(localcloud.Options{Cloud: awsfake.Options{Fault: func(call awsfake.Call) (f awsfake.Fault) {
@@ -79,22 +89,36 @@ func newDesk(t *testing.T) *desk {
 		return f
 	}}})
 	d.must(err)
-	instancetest.Setenv(t, append(d.cloud.Env("admin@ada", ""), "AWS_EC2_METADATA_DISABLED=true"))
+	d.aws = aws.Config{
+		Region: "eu-central-1", BaseEndpoint: aws.String(d.cloud.URL()), HTTPClient: awshttp.NewBuildableClient(),
+		Credentials: credentials.NewStaticCredentialsProvider("admin@ada", awsfake.SecretKey, ""),
+	}
 	d.open()
 	var daemons sync.WaitGroup
 	settings := d.session.aws
 	settings.Credentials = credentials.NewStaticCredentialsProvider("admin@daemon", awsfake.SecretKey, "") // not recorded as the operator
 	daemons.Go(func() {
+		var sent heartbeat
 		for ; t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
-			d.turn(t.Context(), settings)
+			d.turn(t.Context(), settings, &sent)
 		}
 	})
 	t.Cleanup(func() { daemons.Wait(); d.cloud.Close() })
 	return d
 }
 
+// Context returns the context of the operator's next command.
+func (d *desk) Context() context.Context { return awsclient.WithSettings(d.T.Context(), d.aws) }
+
+// through sends the operator's next commands to a handler in front of the cloud.
+func (d *desk) through(handler http.HandlerFunc) {
+	server := httptest.NewServer(handler)
+	d.Cleanup(server.Close)
+	d.aws.BaseEndpoint = &server.URL
+}
+
 func (d *desk) open() {
-	d.session = Session{Terminal: &ui.Terminal{Yes: true, Out: &d.out}, pause: 20 * time.Millisecond}
+	d.session = Session{Terminal: &ui.Terminal{Yes: true, Out: &d.out}, pause: 50 * time.Millisecond}
 	d.must(d.session.open(d.Context()))
 }
 
@@ -104,8 +128,27 @@ func (d *desk) must(err error) {
 	}
 }
 
-// turn ignores errors, because the next one repeats everything.
-func (d *desk) turn(ctx context.Context, settings aws.Config) {
+// heartbeat is the last status that the daemons have sent.
+type heartbeat struct {
+	members string
+	at      time.Time
+}
+
+// isDue limits the requests, which would take most of the tests' processor time if each turn made them.
+func (h *heartbeat) isDue(members []status.Member) bool {
+	var now strings.Builder
+	for _, m := range members {
+		fmt.Fprintln(&now, m.ID, m.Health.Is)
+	}
+	if now.String() == h.members && time.Since(h.at) < 200*time.Millisecond {
+		return false
+	}
+	*h = heartbeat{now.String(), time.Now()}
+	return true
+}
+
+// turn ignores errors, because a later one repeats everything.
+func (d *desk) turn(ctx context.Context, settings aws.Config, sent *heartbeat) {
 	var serving string
 	var members []status.Member
 	d.cloud.Do(func(c *awsfake.Cloud) {
@@ -127,7 +170,7 @@ func (d *desk) turn(ctx context.Context, settings aws.Config) {
 			}
 		}
 	})
-	if serving == "" || d.silent.Load() {
+	if serving == "" || d.silent.Load() || !sent.isDue(members) {
 		return
 	}
 	for _, name := range []string{"prod", "staging"} {

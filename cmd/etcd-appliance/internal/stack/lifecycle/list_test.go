@@ -19,7 +19,7 @@ func TestList_WorksWithPolicyOfAnotherCluster(t *testing.T) {
 	expectListed := func(health string) {
 		t.Helper()
 		d.cloud.TakeRequests("admin@ada")
-		_, err := d.session.List(t.Context())
+		_, err := d.session.List(d.Context())
 		d.must(err)
 		requests := d.cloud.TakeRequests("admin@ada")
 		for i, decision := range iamtest.Evaluate(t, policy, requests) {
@@ -33,7 +33,7 @@ func TestList_WorksWithPolicyOfAnotherCluster(t *testing.T) {
 				t.Errorf("%+v is denied", requests[i])
 			}
 		}
-		all, err := d.session.List(t.Context())
+		all, err := d.session.List(d.Context())
 		if err != nil || len(all) != 1 || all[0].Health != health || !strings.Contains(all[0].Problem, "Denied") {
 			t.Errorf("want %s with the cause: %s", health, fmt.Sprint(all, err))
 		}

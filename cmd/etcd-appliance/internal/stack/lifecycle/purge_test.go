@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -27,7 +26,7 @@ func TestPurge_DeletesAllVersionsAndWhatTheStackHasLeft(t *testing.T) {
 		t.Errorf("the key of a deleted cluster has signers: %s", policy)
 	}
 	d.expect(d.delete(Deletion{Purge: true}), "Deleted the hosted zone.*Deleted the bucket prod-bucket.*in 30 days.*Deleted the log group.*Deleted the bucket etcd-appliance-.*purged")
-	if now, err := d.session.existing(t.Context(), left); err != nil || now.zone+now.bucket+now.key != "" {
+	if now, err := d.session.existing(d.Context(), left); err != nil || now.zone+now.bucket+now.key != "" {
 		t.Errorf("%+v is left, %v", now, err)
 	}
 	d.expect(d.create("Tls=off"), "hosted zone: new.*S3 bucket: new.*prod is ready")
@@ -38,7 +37,7 @@ func TestPurge_KeepsForeignObjectsAndAReleaseInUse(t *testing.T) {
 	d.running("Tls=off")
 	p := d.stack().parameters
 	d.put(d.stack().retained().bucket, "prod/notes.txt")
-	d.must(d.session.Create(t.Context(), &Request{Name: "test", Set: []string{
+	d.must(d.session.Create(d.Context(), &Request{Name: "test", Set: []string{
 		"Tls=off", "WaitForCluster=off", "Source=" + p["Source"], "SourceSha256=" + p["SourceSha256"],
 	}}))
 	d.expect(d.delete(Deletion{Purge: true}), "Kept the bucket prod-bucket.*Kept the bucket etcd-appliance-")
@@ -58,15 +57,13 @@ func purgeWithout(t *testing.T, action, want string) {
 	d := newDesk(t)
 	d.running(d.existingKey())
 	cloud := d.cloud.Handler()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	d.through(func(w http.ResponseWriter, r *http.Request) {
 		if nameOf(r) == "TrentService."+action {
 			http.Error(w, `{"__type": "AccessDeniedException"}`, http.StatusBadRequest)
 		} else {
 			cloud.ServeHTTP(w, r)
 		}
-	}))
-	defer server.Close()
-	t.Setenv("AWS_ENDPOINT_URL", server.URL)
+	})
 	d.expect(d.delete(Deletion{Purge: true}), want)
 }
 
@@ -84,7 +81,7 @@ func TestDelete_RemovesTheRoleFromFormerKeys(t *testing.T) {
 	second, third := copyKey(cluster.RotatedKeyDescription("prod")), copyKey(cluster.RotatedKeyDescription("prod"))
 	foreign := copyKey(cluster.RotatedKeyDescription("prod-2"))
 	d.tag(effects.KeyTag, idOf(third))
-	d.must(KeyOwner{Session: &d.session, Name: "prod"}.SetKey(t.Context(), third))
+	d.must(KeyOwner{Session: &d.session, Name: "prod"}.SetKey(d.Context(), third))
 	d.expect(d.delete(Deletion{Purge: true}), "Keeps +the other CA key .*purged.\nIts volumes[^\n]*\n[^\n]*other CA keys[^\n]*\n(  aws kms [^\n]*("+idOf(first)+"|"+idOf(second)+")\n){2}$")
 	for key, want := range map[string]bool{first: false, second: false, third: false, foreign: true} {
 		if policy := d.keyPolicy(key); strings.Contains(policy, "prod-Role-") != want {

@@ -31,7 +31,7 @@ func editedDesk(t *testing.T, set ...string) *desk {
 	d.must(err)
 	_, err = client.ExecuteChangeSet(t.Context(), &cloudformation.ExecuteChangeSetInput{ChangeSetName: change.Id})
 	d.must(err)
-	_, err = d.session.follow(t.Context(), k, nil)
+	_, err = d.session.follow(d.Context(), k, nil)
 	if d.must(err); d.group().TerminationPolicies[0] != "Default" {
 		t.Fatal("the group still has the policy")
 	}
@@ -226,7 +226,7 @@ func TestRollback_LeavesNoProtectionBehind(t *testing.T) {
 	d.leaveUpdate("Ami=ami-0bad")
 	d.failing.Store("CompleteLifecycleAction", awsfake.Error("ValidationError", "held by the test"))
 	interrupted := func(then func()) error {
-		ctx, interrupt := context.WithCancel(t.Context())
+		ctx, interrupt := context.WithCancel(d.Context())
 		defer interrupt()
 		go func() {
 			for isProtected := false; ctx.Err() == nil && !isProtected; time.Sleep(time.Millisecond) {
@@ -246,7 +246,7 @@ func TestRollback_LeavesNoProtectionBehind(t *testing.T) {
 	// As after a kill, the protection stays.
 	d.expect(interrupted(func() { d.failing.Store("SetInstanceProtection", awsfake.Error("AccessDenied", "no")) }), "!may still be protected.*interrupted")
 	d.failing.Delete("SetInstanceProtection")
-	if d.must(d.session.endProtection(t.Context(), d.stack())); len(d.group().protected()) != 3 {
+	if d.must(d.session.endProtection(d.Context(), d.stack())); len(d.group().protected()) != 3 {
 		t.Error("a repeated update ends the protection while the refresh is being canceled")
 	}
 	d.failing.Clear()
@@ -256,7 +256,7 @@ func TestRollback_LeavesNoProtectionBehind(t *testing.T) {
 	for _, repeat := range []func() error{
 		func() error { return d.typed("--cancel") }, func() error { return d.typed("") }, func() error { return d.delete(Deletion{}) },
 	} {
-		d.must(d.session.protect(t.Context(), d.group()))
+		d.must(d.session.protect(d.Context(), d.group()))
 		d.must(repeat())
 		d.expectUnprotected()
 	}
@@ -270,7 +270,7 @@ func TestRollback_LeavesOperatorsProtectionAlone(t *testing.T) {
 		AutoScalingGroupName: aws.String(groupName), InstanceIds: own, ProtectedFromScaleIn: aws.Bool(true),
 	})
 	d.must(err)
-	d.must(d.session.protect(t.Context(), d.group()))
+	d.must(d.session.protect(d.Context(), d.group()))
 	d.must(d.typed(""))
 	if got := d.group().inService(func(i *astypes.Instance) bool { return *i.ProtectedFromScaleIn }); list(got) != list(own) {
 		t.Errorf("%q are protected, want %q", got, own)

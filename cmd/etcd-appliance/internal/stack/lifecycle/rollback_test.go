@@ -62,8 +62,9 @@ func TestUpdate_ResumesUntilTheClusterIsHealthy(t *testing.T) {
 }
 
 func TestUpdate_CorrectsOneThatFails(t *testing.T) {
+	t.Parallel()
 	for line, want := range map[string]string{"--image=ami-0bad": "!ended in UPDATE_ROLLBACK_COMPLETE", "--image=ami-02": "cause: .*updated and healthy"} {
-		d := newDesk(t)
+		d := newSerialDesk(t)
 		d.running("Tls=off")
 		d.failNextVersion()
 		d.interruptedUpdate("Ami=ami-0bad")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -68,7 +67,7 @@ func TestUpdate_KeepsParameterWithNoEcho(t *testing.T) {
 	d.must(err)
 	_, err = client.ExecuteChangeSet(t.Context(), &cloudformation.ExecuteChangeSetInput{ChangeSetName: change.Id})
 	d.must(err)
-	_, err = d.session.follow(t.Context(), k, nil)
+	_, err = d.session.follow(d.Context(), k, nil)
 	d.must(err)
 	d.out.Reset()
 	if d.must(d.update(set("ClientCidr2=10.1.0.0/16"))); strings.Contains(d.out.String(), "the instance role") {
@@ -84,15 +83,13 @@ func TestUpdate_NamesWhatCloudFormationRefuses(t *testing.T) {
 		"DescribeEvents": "<OperationEvents><member><EventType>VALIDATION_ERROR</EventType><ValidationPath>/Resources/Group</ValidationPath>" +
 			"<ValidationStatusReason>unsupported property</ValidationStatusReason></member></OperationEvents>",
 	}, d.cloud.Handler()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	d.through(func(w http.ResponseWriter, r *http.Request) {
 		if action := nameOf(r); results[action] != "" {
 			fmt.Fprintf(w, "<%[1]sResponse><%[1]sResult>%[2]s</%[1]sResult></%[1]sResponse>", action, results[action])
 		} else {
 			cloud.ServeHTTP(w, r)
 		}
-	}))
-	defer server.Close()
-	t.Setenv("AWS_ENDPOINT_URL", server.URL)
+	})
 	d.expect(d.update(set("ClientCidr2=10.1.0.0/16")), "!Validation failed[^\n]*\n/Resources/Group: unsupported property")
 }
 

@@ -20,9 +20,9 @@ func TestCreate_LeavesNoBucketForReleaseFromURL(t *testing.T) {
 	d := newDesk(t)
 	r := Request{Name: "prod", Set: []string{"Tls=off", "Source=https://example.org/a.tar.gz", "SourceSha256=none"}}
 	d.failing.Store("PutObject", awsfake.Error("AccessDenied", "no"))
-	d.expect(d.session.Create(t.Context(), &r), "!upload the template to "+releasesBucket+".*operator-policy")
+	d.expect(d.session.Create(d.Context(), &r), "!upload the template to "+releasesBucket+".*operator-policy")
 	d.failing.Clear()
-	d.expect(d.session.Create(t.Context(), &r), "prod is ready")
+	d.expect(d.session.Create(d.Context(), &r), "prod is ready")
 	if left := d.inventory(releasesBucket); len(left) > 0 {
 		t.Errorf("create has left %q", left)
 	}
@@ -39,7 +39,7 @@ func TestUpdate_DryRunLeavesNothingInS3(t *testing.T) {
 	}
 	d.session.DryRun = false
 	d.expect(d.update(Request{Release: d.release}), "Uploading the release.*updated and healthy")
-	if text, err := d.session.templateOf(t.Context(), d.stack()); text != templates.CloudFormation() {
+	if text, err := d.session.templateOf(d.Context(), d.stack()); text != templates.CloudFormation() {
 		t.Errorf("the stack lacks the new template: %v", err)
 	}
 }

@@ -77,7 +77,7 @@ func TestUpdate_ReplacesInstancesOnlyIfItSaysSo(t *testing.T) {
 		d.out.Reset()
 		d.session.DryRun = false
 		d.expect(d.update(c.request), c.want)
-		g, _ := d.session.group(t.Context(), "prod")
+		g, _ := d.session.group(d.Context(), "prod")
 		stays := false
 		for _, i := range g.Instances {
 			stays = stays || i.LifecycleState == "InService" && strings.Contains(before, *i.InstanceId)
@@ -196,7 +196,7 @@ func TestUpdate_WaitsForAChangeThatGoesWell(t *testing.T) {
 	d.must(d.session.await(t.Context(), func(context.Context) (bool, error) { return len(d.group().instancesIn("Pending:Wait")) > 0, nil }))
 	d.awaitStatus(false)
 	var waits bytes.Buffer
-	ctx, stop := ui.Pace(t.Context(), &ui.Terminal{Err: actAt{&waits, "is joining", func() { d.holds.Store(false) }}}, 20*time.Millisecond)
+	ctx, stop := ui.Pace(d.Context(), &ui.Terminal{Err: actAt{&waits, "is joining", func() { d.holds.Store(false) }}}, 20*time.Millisecond)
 	defer stop()
 	d.expect(d.session.Update(ctx, &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}}), "updated and healthy")
 }
@@ -205,7 +205,7 @@ func TestInterruption_BeforeAnyChangeSaysThatNothingContinues(t *testing.T) {
 	d := newDesk(t)
 	d.running("Tls=off")
 	interruptedAt := func(wait string) context.Context {
-		ctx, interrupt := context.WithCancel(t.Context())
+		ctx, interrupt := context.WithCancel(d.Context())
 		t.Cleanup(interrupt)
 		ctx, stop := ui.Pace(ctx, &ui.Terminal{Err: actAt{new(bytes.Buffer), wait, interrupt}}, 20*time.Millisecond)
 		t.Cleanup(stop)
@@ -215,11 +215,11 @@ func TestInterruption_BeforeAnyChangeSaysThatNothingContinues(t *testing.T) {
 	failed := map[string]error{
 		"the next status": u.observeWhile(interruptedAt("its next status"), time.Minute, func() error { return errors.New("its next status") }),
 	}
-	planning, interruptPlan := context.WithCancel(t.Context())
+	planning, interruptPlan := context.WithCancel(d.Context())
 	d.failing.Store("GetLogEvents", interruptPlan)
 	failed["the plan"] = d.session.Update(planning, &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}})
 	d.failing.Clear()
-	ctx, interrupt := context.WithCancel(t.Context())
+	ctx, interrupt := context.WithCancel(d.Context())
 	defer interrupt()
 	d.session.Out = actAt{&d.out, "Waiting for the leader", interrupt}
 	failed["the archive"] = d.session.Delete(ctx, Deletion{Name: "prod"})

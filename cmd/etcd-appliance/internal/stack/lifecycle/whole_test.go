@@ -119,7 +119,7 @@ func TestApply_LeavesAnUpgradeToRoll(t *testing.T) {
 		t.Errorf("after the upgrade, the changes are %q, and the upgrade is %q", got, applied.Upgrade)
 	}
 	d.expect(d.update(file), "Nothing to change")
-	_, err := d.session.Apply(t.Context(), &Request{Name: "prod", IsWhole: true, Set: []string{"EtcdVersion=3.6"}})
+	_, err := d.session.Apply(d.Context(), &Request{Name: "prod", IsWhole: true, Set: []string{"EtcdVersion=3.6"}})
 	d.expect(err, "!cannot take it back")
 }
 
@@ -132,7 +132,7 @@ func TestExport_AppliesWithoutAChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := newDesk(t)
 			d.running(parameters...)
-			exported, err := d.session.Export(t.Context(), "prod")
+			exported, err := d.session.Export(d.Context(), "prod")
 			d.must(err)
 			if got, p, _ := d.applies(true, *exported); got != "" || len(p.Drift) > 0 || strings.Contains(fmt.Sprint(p.Lines), "drifted") {
 				t.Errorf("%+v changes %q, with the plan %v", exported, got, p.Lines)
@@ -178,13 +178,13 @@ func TestApply_RepairsDrift(t *testing.T) {
 	}
 	d.awaitHealthy()
 	d.suspend("Launch", "AZRebalance")
-	if notes := OpenPorts(t.Context(), "prod"); len(notes) != 1 || !strings.Contains(notes[0], "port 2379 of "+*group+" to 0.0.0.0/0") {
+	if notes := OpenPorts(d.Context(), "prod"); len(notes) != 1 || !strings.Contains(notes[0], "port 2379 of "+*group+" to 0.0.0.0/0") {
 		t.Errorf("status notes %q", notes)
 	}
 	d.expect(d.update(Request{}), "Drift +a rule that the stack lacks.*Drift +the group has suspended Launch.*Nothing to change")
 	d.converges(set("VolumeSize=30"), "modify parameter VolumeSize 30; remove ingress tcp port 2379 of "+*group+" to 0.0.0.0/0; add ingress tcp port 2382 of "+*group+" to "+cidr+
 		"; add hook etcd-appliance-terminating; modify process Launch; modify size "+groupName)
-	if g := d.groupNow(); len(g.SuspendedProcesses) != 1 || *g.DesiredCapacity != 3 || len(OpenPorts(t.Context(), "prod")) > 0 {
+	if g := d.groupNow(); len(g.SuspendedProcesses) != 1 || *g.DesiredCapacity != 3 || len(OpenPorts(d.Context(), "prod")) > 0 {
 		t.Errorf("the group has suspended %v, and the size %d", g.SuspendedProcesses, *g.DesiredCapacity)
 	}
 }
@@ -235,7 +235,7 @@ func TestFind_ResolvesANameAsStatusDoes(t *testing.T) {
 	d := newDesk(t)
 	d.running()
 	for _, name := range []string{"prod", groupName} {
-		if k, err := d.session.find(t.Context(), name); err != nil || k.name != "prod" {
+		if k, err := d.session.find(d.Context(), name); err != nil || k.name != "prod" {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -248,11 +248,11 @@ func TestFind_ResolvesANameAsStatusDoes(t *testing.T) {
 	}
 	d.expect(d.update(set("VolumeSize=30")), "!matches the groups")
 	d.expect(d.delete(Deletion{Force: true}), "!matches the groups")
-	d.expect(d.session.Create(t.Context(), &Request{Name: "legacy", Release: d.release}), "!the group legacy exists")
-	if applied, err := d.session.Apply(t.Context(), &Request{Name: "legacy", IsWhole: true}); err != nil || !applied.HasNoStack {
+	d.expect(d.session.Create(d.Context(), &Request{Name: "legacy", Release: d.release}), "!the group legacy exists")
+	if applied, err := d.session.Apply(d.Context(), &Request{Name: "legacy", IsWhole: true}); err != nil || !applied.HasNoStack {
 		t.Errorf("a file with only a name returns %+v, %v", applied, err)
 	}
-	_, err := d.session.Apply(t.Context(), &Request{Name: "legacy", IsWhole: true, Set: []string{"VolumeSize=30"}})
+	_, err := d.session.Apply(d.Context(), &Request{Name: "legacy", IsWhole: true, Set: []string{"VolumeSize=30"}})
 	d.expect(err, "!leave only the name and the applications")
 }
 
