@@ -126,8 +126,8 @@ func (w *walk) read(ctx context.Context, label string) (*writelog.Reading, error
 	return &r, nil
 }
 
-// markSafe lets the next fault cost the writes that follow, and returns when all others are old
-// enough to be covered by the guarantees.
+// markSafe lets the next fault cost the writes that follow, and returns when the archive has all
+// others.
 func (w *walk) markSafe(ctx context.Context) error {
 	r, err := w.read(ctx, fmt.Sprint("before-", len(w.results)))
 	if err != nil {
@@ -137,7 +137,7 @@ func (w *walk) markSafe(ctx context.Context) error {
 		return broken("the cluster has lost acknowledged writes without a fault")
 	}
 	w.application.safe = r.Acked
-	return sleep(ctx, longestLoss)
+	return w.saveSnapshot(ctx)
 }
 
 // onHost runs a script that also reports how Run Command has delivered all scripts so far.

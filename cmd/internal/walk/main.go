@@ -1,5 +1,5 @@
 // Walk takes a new cluster through its life, with only the program etcd-appliance and the public
-// API of AWS. make aws-test runs it on an account, and make walk on booted machines:
+// API of AWS. make aws-test runs it on an account, and make machine-test on booted machines:
 // docs/dev/aws-test.md.
 package main
 

@@ -33,20 +33,18 @@ func TestReport_HasNoTextOfAnError(t *testing.T) {
 	}
 }
 
-func TestJudge_AllowsOnlyWhatTheGuaranteesDo(t *testing.T) {
+func TestJudge_FailsForEachSafeWriteThatIsLost(t *testing.T) {
 	for _, c := range []struct {
-		step    step
 		reading writelog.Reading
 		safe    int
 		passes  bool
 	}{
-		{step{keepsQuorum: true}, writelog.Reading{Wait: 20 * time.Second}, allWrites, true},
-		{step{keepsQuorum: true}, writelog.Reading{Wait: 21 * time.Second}, allWrites, false},
-		{step{}, writelog.Reading{Lost: 1, FirstLost: 900}, allWrites, false},
-		{step{}, writelog.Reading{Lost: 30, FirstLost: 100, Wait: time.Hour}, 100, true},
-		{step{}, writelog.Reading{Lost: 1, FirstLost: 99}, 100, false},
+		{writelog.Reading{Wait: time.Hour}, allWrites, true},
+		{writelog.Reading{Lost: 1, FirstLost: 900}, allWrites, false},
+		{writelog.Reading{Lost: 30, FirstLost: 100, Wait: time.Hour}, 100, true},
+		{writelog.Reading{Lost: 1, FirstLost: 99}, 100, false},
 	} {
-		if err := c.step.judge(&c.reading, c.safe); (err == nil) != c.passes {
+		if err := judge(&c.reading, c.safe); (err == nil) != c.passes {
 			t.Errorf("%+v with %d safe writes: got %v", c.reading, c.safe, err)
 		}
 	}

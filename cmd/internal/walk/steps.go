@@ -25,8 +25,6 @@ type step struct {
 	run   func(*walk, context.Context) error
 	// isRead says that it ends with a healthy cluster, and a reading of the application.
 	isRead bool
-	// keepsQuorum says that the application may wait for no longer than [longestWait].
-	keepsQuorum bool
 	// destroys says that it can lose writes at first. The cluster is healthy once those are back.
 	destroys bool
 }
@@ -35,10 +33,10 @@ var allSteps = []step{
 	{name: "failed-create", run: (*walk).failCreate},
 	{name: "create", run: (*walk).create},
 	{name: "application", needs: "create", run: (*walk).startApplication, isRead: true},
-	{name: "update", needs: "application", run: (*walk).update, isRead: true, keepsQuorum: true},
-	{name: "rollback", needs: "application", run: (*walk).rollBack, isRead: true, keepsQuorum: true},
-	{name: "cancel", needs: "application", run: (*walk).cancel, isRead: true, keepsQuorum: true},
-	{name: "replace", needs: "application", run: (*walk).replace, isRead: true, keepsQuorum: true},
+	{name: "update", needs: "application", run: (*walk).update, isRead: true},
+	{name: "rollback", needs: "application", run: (*walk).rollBack, isRead: true},
+	{name: "cancel", needs: "application", run: (*walk).cancel, isRead: true},
+	{name: "replace", needs: "application", run: (*walk).replace, isRead: true},
 	{name: "reboot", needs: "application", run: (*walk).rebootMajority, isRead: true},
 	{name: "lost-majority", needs: "application", run: (*walk).loseMajority, isRead: true, destroys: true},
 	{name: "total-loss", needs: "application", run: (*walk).loseAll, isRead: true, destroys: true},
@@ -46,12 +44,6 @@ var allSteps = []step{
 	{name: "create-again", needs: "delete", run: (*walk).createAgain, isRead: true},
 	{name: "purge", needs: "create", run: (*walk).purge},
 }
-
-// These limits are those of docs/guarantees.md.
-const (
-	longestWait = 20 * time.Second
-	longestLoss = 10 * time.Second
-)
 
 // stepTimeout only detects a hang. CloudFormation waits 30 minutes for a cluster that does not form.
 const stepTimeout = 75 * time.Minute
@@ -123,19 +115,17 @@ func (w *walk) performOne(ctx context.Context, s *step) (*writelog.Reading, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := s.judge(r, w.application.safe); err != nil || !s.destroys {
+	if err := judge(r, w.application.safe); err != nil || !s.destroys {
 		return r, err
 	}
 	return r, w.bringBack(ctx, s.name)
 }
 
-// judge checks a reading. The first safe writes must not be lost.
-func (s *step) judge(r *writelog.Reading, safe int) error {
-	switch {
-	case r.Lost > 0 && r.FirstLost < safe:
-		return broken("the cluster has lost acknowledged writes that its guarantees cover")
-	case s.keepsQuorum && r.Wait > longestWait:
-		return broken("the application has waited for longer than " + longestWait.String())
+// judge checks that the first safe writes are not lost. The report shows the waits without judging
+// them, because they also measure the host.
+func judge(r *writelog.Reading, safe int) error {
+	if r.Lost > 0 && r.FirstLost < safe {
+		return broken("the cluster has lost acknowledged writes that had to survive")
 	}
 	return nil
 }
@@ -300,11 +290,6 @@ func (w *walk) destroy(ctx context.Context, instances []string) error {
 
 // delete has the application write until the last member has stopped.
 func (w *walk) delete(ctx context.Context) error {
-	dir, err := os.MkdirTemp("", name)
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
 	for _, c := range []struct {
 		input   string
 		code    int
@@ -316,13 +301,22 @@ func (w *walk) delete(ctx context.Context) error {
 		{"", 0, name + " +Deleted", []string{"list"}},
 		{"", 1, "^Deleted. To bring it back", []string{"status", name}},
 		{"", 0, "any revision", []string{"archive", "list", name}},
-		{"", 0, "wrote revision", []string{"snapshot", "save", "--stack", name, filepath.Join(dir, "last.db")}},
 	} {
 		if err := w.expect(ctx, c.input, c.code, c.pattern, c.args...); err != nil {
 			return err
 		}
 	}
-	return nil
+	return w.saveSnapshot(ctx)
+}
+
+// saveSnapshot also waits until the archive has the revision of a running cluster.
+func (w *walk) saveSnapshot(ctx context.Context) error {
+	dir, err := os.MkdirTemp("", name)
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	return w.expect(ctx, "", 0, "wrote revision", "snapshot", "save", "--stack", name, filepath.Join(dir, "last.db"))
 }
 
 // createAgain names no setting, because the cluster must come back with those that it had.

@@ -1,7 +1,6 @@
 package machine_test
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -64,13 +63,15 @@ func staysFailed(t *testing.T, c *cluster) {
 	sh(t, m, "cp /root/environment "+file+" && systemctl start etcd-appliance")
 }
 
+// TestPackage needs the deb and the previous release, so make dist-test runs it.
+func TestPackage(t *testing.T) {
+	long(t)
+	runCases(t, nil, testCase{"the deb upgrades the previous release", upgradesRelease})
+}
+
 // upgradesRelease moves a cluster back to the daemon of the release before, in which an instance of this release replaces another one. Then the package
 // upgrades the others. No etcd restarts.
 func upgradesRelease(t *testing.T, c *cluster) {
-	if _, err := os.Stat(previous); err != nil {
-		replacesLeader(t, c)
-		t.Skip("SKIPPED the upgrade: the release before is not in this clone")
-	}
 	const version, get = "etcd-appliance version", "curl --fail --silent --show-error --retry 5 --retry-all-errors --output /root/file "
 	released := sh(t, c.follower(t), version)
 	for _, m := range c.machines() {

@@ -71,9 +71,7 @@ func openBusyShop(t *testing.T, name string, instances int) *shop {
 	cloud.Record()
 	s := createShop(t, name, "--instances", fmt.Sprint(instances))
 	t.Cleanup(func() { s.explain(t) })
-	for writer := range 4 {
-		s.keepWriting(t, fmt.Sprint("/app/", writer, "/"), 40*time.Millisecond)
-	}
+	s.writeBusily(t)
 	if err := s.awaitWrite(t); err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ const (
 	// leastBacklog is ten minutes of 100 writes a second.
 	leastBacklog = 60_000
 	// outageTitles are the titles of status while no client is served.
-	outageTitles = "Quorum lost|Cluster unreachable"
+	outageTitles = "^(Quorum lost|Cluster unreachable)"
 )
 
 func TestHungMajority_ReturnsAfterOneReboot(t *testing.T) {
@@ -42,10 +42,6 @@ func TestHungMajority_ReturnsAfterOneReboot(t *testing.T) {
 		return
 	}
 	s := openRecordedShop(t, "hung")
-	s.sampled(t, s.survivesHang, expected{titles: outageTitles})(t)
-}
-
-func (s *shop) survivesHang(t *testing.T) {
 	majority, third := s.split(t)
 	s.log.Lap()
 	begun := time.Now()
@@ -60,7 +56,9 @@ func (s *shop) survivesHang(t *testing.T) {
 		return nil
 	})
 	s.keeps(t, s.log.Writes(), s.becomesWhole(t, majority, begun))
-	if !slices.ContainsFunc(stop(), func(one screen) bool { return one.action == "wait" }) {
+	screens := stop()
+	mustShow(t, screens, outageTitles)
+	if !slices.ContainsFunc(screens, func(one screen) bool { return one.action == "wait" }) {
 		t.Error("status has never advised to wait")
 	}
 	if err := s.OneCluster(); err != nil {
@@ -74,9 +72,6 @@ func TestCutOffMajority_KeepsItsInstancesAndWrites(t *testing.T) {
 		return
 	}
 	s := openRecordedShop(t, "island")
-	for writer := range 4 { // 100 keys a second, also while each write takes up to 40 ms
-		s.keepWriting(t, fmt.Sprint("/app/", writer, "/"), 40*time.Millisecond)
-	}
 	majority, third := s.split(t)
 	members := append(idsOf(majority), third.ID)
 	s.log.Lap()
@@ -84,12 +79,16 @@ func TestCutOffMajority_KeepsItsInstancesAndWrites(t *testing.T) {
 	if err := machine.CutOff(majority...); err != nil {
 		t.Fatal(err)
 	}
-	stop := s.followStatus(t, begun)
+	stop, calmDown := s.followStatus(t, begun), s.writeBusily(t)
 	impair(majority)
 	// Nobody can tell them from hung guests, so they must serve again after a reboot without AWS.
 	s.awaitReboots(t, majority, begun)
-	s.until(t, partitionLasts+patience, func(v *clusterview.View) error {
+	s.until(t, 2*partitionLasts, func(v *clusterview.View) error {
 		mustRun(t, v, members)
+		if s.log.Progress().Acked-before < leastBacklog {
+			return errors.New("the backlog is too small to test the archive")
+		}
+		calmDown()
 		if time.Since(begun) < partitionLasts {
 			return errors.New("the partition continues")
 		}
@@ -108,9 +107,6 @@ func TestCutOffMajority_KeepsItsInstancesAndWrites(t *testing.T) {
 	}
 	backlog := s.log.Progress().Acked - before
 	t.Logf("the partition ends after %s, with %d writes behind it", since(begun), backlog)
-	if backlog < leastBacklog {
-		t.Errorf("the backlog is too small to test the archive: want at least %d writes", leastBacklog)
-	}
 	if err := all(majority, (*machine.Machine).Heal); err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +124,7 @@ func TestCutOffMajority_KeepsItsInstancesAndWrites(t *testing.T) {
 // restoresEveryRevision checks that the archive is unbroken and has every acknowledged write, and
 // restores the revision of one of them.
 func (s *shop) restoresEveryRevision(t *testing.T, sample int) {
-	writes := s.safeWrites()
+	writes := s.archivedWrites(t)
 	read := func(args ...string) *json.Decoder {
 		out, err := s.command(t.Context(), args...).Output()
 		if err != nil {
@@ -176,12 +172,8 @@ func TestDeadMajority_IsAbandonedWithOneCommand(t *testing.T) {
 		return
 	}
 	s := openRecordedShop(t, "dead")
-	s.sampled(t, s.abandonsDeadHosts, expected{titles: outageTitles, lasting: "writes_missing"})(t)
-}
-
-func (s *shop) abandonsDeadHosts(t *testing.T) {
 	majority, _ := s.split(t)
-	safe := s.safeWrites()
+	safe := s.archivedWrites(t)
 	begun := time.Now()
 	breakAll(t, majority, awsfake.Dead)
 	s.followStatus(t, begun)
@@ -355,18 +347,25 @@ func (s *shop) awaitWrite(t *testing.T) error {
 	return err
 }
 
-// safeWrites returns the writes that the guarantees cover if a majority is lost when it returns.
-func (s *shop) safeWrites() []writelog.Write {
-	safe := s.log.Writes()
-	time.Sleep(10 * time.Second)
+// archivedWrites returns the writes that are acknowledged so far, once the archive has them.
+func (s *shop) archivedWrites(t *testing.T) []writelog.Write {
+	t.Helper()
+	writes := s.log.Writes()
+	s.awaitArchive(t)
 	s.log.Lap()
-	return safe
+	return writes
+}
+
+// awaitArchive uses snapshot save, which waits until the archive has the cluster's revision.
+func (l *laptop) awaitArchive(t *testing.T) {
+	t.Helper()
+	l.run(t, "", 0, "wrote revision", "snapshot", "save", l.name, filepath.Join(t.TempDir(), "current.db"))
 }
 
 func (s *shop) keeps(t *testing.T, safe, lost []writelog.Write) {
 	t.Helper()
 	if len(lost) > 0 && slices.Contains(safe, lost[0]) {
-		t.Errorf("writes that the guarantees cover are lost, the first is %v", lost[0])
+		t.Errorf("writes that had to survive are lost, the first is %v", lost[0])
 	}
 }
 
@@ -454,6 +453,13 @@ func (l *laptop) followStatus(t *testing.T, begun time.Time) (stop func() []scre
 	}
 }
 
+func mustShow(t *testing.T, screens []screen, pattern string) {
+	t.Helper()
+	if !slices.ContainsFunc(screens, func(one screen) bool { return regexp.MustCompile(pattern).MatchString(one.text) }) {
+		t.Errorf("status has never shown %s", pattern)
+	}
+}
+
 // callsNewest returns a clause that finds the newest data anywhere but on some instances.
 func (one screen) callsNewest(except []string) string {
 	text := strings.Join(strings.Fields(one.text), " ")
@@ -478,6 +484,7 @@ func (l *laptop) awaitAbandon(t *testing.T, check func()) []string {
 		one := l.readStatus(t.Context())
 		if one.action == "abandon" || one.action == "abandon_all" {
 			t.Logf("$ etcd-appliance status %s\n%s", l.name, one.text)
+			mustShow(t, []screen{one}, outageTitles+"|^(Restoring|Approval pending)")
 			return printedCommand(t, one.text)
 		}
 		if time.Now().After(deadline) {

@@ -204,7 +204,7 @@ func (r *reader) installs(t *testing.T) {
 // loses terminates members. Beside a survivor they lose power first, or they would leave the cluster.
 func (u user) loses(t *testing.T, count int) (lost []string) {
 	members, _ := u.awaits(t, allHealthy)
-	u.types(t, "", 0, "wrote revision", "snapshot save "+u.name+" "+filepath.Join(t.TempDir(), "current.db")) // waits for the archive
+	u.awaitArchive(t)
 	for _, m := range members[:count] {
 		lost = append(lost, m.Instance)
 		if count < len(members) {

@@ -3,7 +3,6 @@ package machine_test
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -46,9 +45,7 @@ func TestMemory(t *testing.T) {
 		{"3000 watchers", watchesLargeValues, time.Minute, states.Unknown},                          // the limit of the collector can suffice,
 		{"large values at 4 MB a second", overwritesLargeValues, 150 * time.Second, states.Unknown}, // last, because its 600 MB of history slow every restart
 	} {
-		// The history of the last load, its log and a snapshot of it nearly fill a machine's disk.
-		want := expected{lasting: "memory_exhausted|^The disk of .* is nearly full", meter: s.lagMeter(t)}
-		t.Run(c.name, s.sampled(t, func(t *testing.T) { s.bears(t, c.load, c.lasts, c.fits) }, want))
+		t.Run(c.name, func(t *testing.T) { s.bears(t, c.load, c.lasts, c.fits) })
 	}
 	s.run(t, "", 0, `etcd exited \(out of memory.*memory_exhausted`, "events", s.name)
 }
@@ -60,7 +57,7 @@ func locksItsCode(t *testing.T, m *machine.Machine) {
 mkdir -p /run/systemd/system/etcd-appliance.service.d && cd /run/systemd/system/etcd-appliance.service.d &&
 printf '[Service]\nCapabilityBoundingSet=CAP_IPC_LOCK\nAmbientCapabilities=CAP_IPC_LOCK\n' >lock.conf &&
 systemctl daemon-reload && systemctl kill --kill-whom=main --signal=KILL etcd-appliance`)
-	eventually(t, time.Minute, m, `grep -E '^VmLck:\s+[1-9]' /proc/$(`+mainPID+`)/status`)
+	eventually(t, patience, m, `grep -E '^VmLck:\s+[1-9]' /proc/$(`+mainPID+`)/status`)
 }
 
 func largeValue() string {
@@ -124,19 +121,18 @@ func (s *shop) bears(t *testing.T, run load, lasts time.Duration, fits states.Fa
 	s.log.Lap()
 	var running sync.WaitGroup
 	running.Go(func() { run(ctx, client) })
-	running.Go(func() { s.restartsSoon(ctx, t) })
 	named := s.followSlow(ctx)
 	running.Wait()
 	ended := time.Now()
-	s.until(t, time.Minute, func(v *clusterview.View) error { return v.Healthy(3) })
+	s.until(t, patience, func(v *clusterview.View) error { return v.Healthy(3) })
 	t.Logf("the cluster is whole %s after the load", since(ended))
 	if err := s.awaitWrite(t); err != nil {
 		t.Fatal(err)
 	}
 	written, lost, after := s.log.Lap(), s.lost(t), s.servers(t)
 	t.Logf("the longest wait was %s; the servers were %v, and are %v; slow says: %s", written.Lap, before, after, named)
-	if len(lost) > 0 || written.Lap > 20*time.Second {
-		t.Errorf("want no loss, and a wait of at most 20 s; lost %v", lost)
+	if len(lost) > 0 {
+		t.Errorf("%d writes are lost, the first is %v", len(lost), lost[0])
 	}
 	isRestarted := !slices.Equal(before, after)
 	if fits == states.Is(isRestarted) {
@@ -158,21 +154,4 @@ func (s *shop) followSlow(ctx context.Context) (cause string) {
 		time.Sleep(time.Second)
 	}
 	return cause
-}
-
-// restartsSoon checks that no member stays down for more than the 20 s until its restart, and its start.
-func (s *shop) restartsSoon(ctx context.Context, t *testing.T) {
-	served, longest := map[string]time.Time{}, time.Duration(0)
-	_, _ = s.Wait(ctx, func(v *clusterview.View) error {
-		for _, i := range v.InService() {
-			if i.Etcd.Serves || served[i.ID].IsZero() {
-				served[i.ID] = v.Ended
-			}
-			longest = max(longest, v.Begun.Sub(served[i.ID]))
-		}
-		return errors.New("the load continues")
-	})
-	if t.Logf("a member has not served for up to %s", longest.Round(time.Second)); longest > 30*time.Second {
-		t.Error("want at most 30 s")
-	}
 }

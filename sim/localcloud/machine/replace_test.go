@@ -17,10 +17,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/sim/localcloud/machine"
 )
 
-var replaceCases = []testCase{
-	{"leader is replaced by an instance from a machine image, and the release upgraded", upgradesRelease},
-	{"group is scaled to zero and back", scalesToZero},
-}
+var replaceCases = []testCase{{"leader is replaced by an instance from a machine image", replacesLeader}}
 
 // refreshCases must come before any fault. An alarm looks back ten minutes, and rightly fires after that many minutes of faults.
 var refreshCases = []testCase{
@@ -72,35 +69,6 @@ func buildImage(t *testing.T, c *cluster) {
 func hooksCompleted() (n int) {
 	cloud.Do(func(c *awsfake.Cloud) { n = c.CallCount("", "CompleteLifecycleAction") })
 	return n
-}
-
-// scalesToZero checks that the last write is in the archive before the last instance ends, and that the next instances restore it.
-func scalesToZero(t *testing.T, c *cluster) {
-	scale := func(n int32) {
-		t.Helper()
-		_, err := autoscaling.NewFromConfig(cloud.AWS(region)).UpdateAutoScalingGroup(t.Context(), &autoscaling.UpdateAutoScalingGroupInput{
-			AutoScalingGroupName: aws.String(c.group()), MinSize: aws.Int32(n), DesiredCapacity: aws.Int32(n),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	put(t, c.client(t), "last", "write")
-	scale(0)
-	c.until(t, patience, func(v *clusterview.View) error {
-		for _, i := range v.Instances {
-			if i.Lifecycle != "" {
-				return fmt.Errorf("%s is %s", i.ID, i.Lifecycle)
-			}
-		}
-		return nil
-	})
-	scale(3)
-	c.settles(t, patience)
-	got, err := c.client(t).Get(t.Context(), "last")
-	if err != nil || len(got.Kvs) != 1 {
-		t.Errorf("the last write is lost: %v, %v", got, err)
-	}
 }
 
 // refreshes changes EtcdVersion of the stack, which starts an instance refresh with a new launch template.

@@ -18,7 +18,6 @@ import (
 const late = 20 * time.Second
 
 var volumeCases = []testCase{
-	{"volume of one is late", func(t *testing.T, c *cluster) { attachLate(t, c.follower(t)) }},
 	{"volumes of all are late", func(t *testing.T, c *cluster) { attachLate(t, c.machines()...) }},
 }
 

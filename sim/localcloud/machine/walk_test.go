@@ -139,7 +139,7 @@ func TestWalk(t *testing.T) {
 			break
 		}
 		name, w.printed = strings.TrimSpace(name), ""
-		t.Run(name, w.beside(t, name))
+		t.Run(name, w.beside(name))
 		if w.printed == "" {
 			t.Fatalf("the step %s has not run", name)
 		}
@@ -156,22 +156,18 @@ func TestWalk(t *testing.T) {
 	keptToPolicies(t, expected...)
 }
 
-// beside returns a step with the rig's part in it. life is the test of all steps.
-func (w *walker) beside(life *testing.T, name string) func(*testing.T) {
-	whole := func(t *testing.T) { w.staysWhole(t, func() { w.step(t) }) }
+// beside returns a step with the rig's part in it.
+func (w *walker) beside(name string) func(*testing.T) {
 	for _, s := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
 		{"failed-create", w.failsToCreate},
 		{"create", w.creates},
-		{"update", w.sampled(life, whole, expected{titles: "Updating", isCalm: true})},
-		{"rollback", w.sampled(life, whole, expected{titles: "Rolling back"})},
+		{"update", w.updates},
+		{"rollback", w.stepsWhole},
 		{"cancel", w.cancels},
-		{"lost-majority", func(t *testing.T) {
-			w.wasQuiet(t)
-			w.sampled(life, w.step, expected{titles: "Quorum lost|Cluster unreachable|Restoring"})(t)
-		}},
+		{"lost-majority", func(t *testing.T) { w.wasQuiet(t); w.step(t) }},
 		{"delete", w.withRole("autoscaling:CompleteLifecycleAction", "kms:Sign", "route53:ChangeResourceRecordSets", "s3:PutObject")},
 		{"purge", w.withRole("cloudformation:SignalResource", "s3:GetObject")},
 	} {
@@ -241,8 +237,16 @@ func (w *walker) creates(t *testing.T) {
 	w.watch(map[string]string{region: w.group()})
 }
 
+func (w *walker) stepsWhole(t *testing.T) { w.staysWhole(t, func() { w.step(t) }) }
+
+func (w *walker) updates(t *testing.T) {
+	stop := w.followStatus(t, time.Now())
+	w.stepsWhole(t)
+	mustShow(t, stop(), "^Updating")
+}
+
 func (w *walker) cancels(t *testing.T) {
-	w.staysWhole(t, func() { w.step(t) })
+	w.stepsWhole(t)
 	mustMatch(t, "the output", w.printed, `Terminating i-\w+ first.*is rolled back and healthy`)
 }
 

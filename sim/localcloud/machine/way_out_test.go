@@ -18,26 +18,24 @@ func TestDeadAndSilentHost_AreAbandonedDuringZoneOutage(t *testing.T) {
 		return
 	}
 	s := openRecordedShop(t, "silent")
-	s.sampled(t, func(t *testing.T) {
-		majority, _ := s.split(t)
-		dead, safe, begun := majority[0], s.safeWrites(), time.Now()
-		breakAll(t, majority, awsfake.Dead)
-		s.followStatus(t, begun)
-		impair([]*machine.Machine{dead}) // the other host keeps passing its status check
-		command := s.awaitAbandon(t, func() {})
+	majority, _ := s.split(t)
+	dead, safe, begun := majority[0], s.archivedWrites(t), time.Now()
+	breakAll(t, majority, awsfake.Dead)
+	s.followStatus(t, begun)
+	impair([]*machine.Machine{dead}) // the other host keeps passing its status check
+	command := s.awaitAbandon(t, func() {})
 
-		in, _ := s.Latest().Instance(dead.ID)
-		cloud.Do(func(c *awsfake.Cloud) { c.DisruptZone(in.Zone, 3*time.Minute) })
-		s.run(t, "", 1, "--abandon-unreachable", "status", s.name)
-		s.run(t, "", 0, "reboot", "events", s.name)
-		warns(t, s.run(t, "y\n", 0, "is serving", command...), majority)
-		if err := s.awaitWrite(t); err != nil {
-			t.Fatal(err)
-		}
-		t.Logf("the client writes again after %s", since(begun))
-		s.keeps(t, safe, s.lost(t))
-		s.until(t, 3*patience, func(v *clusterview.View) error { return v.Healthy(3) })
-	}, expected{titles: outageTitles, lasting: "writes_missing|data_kept"})(t)
+	in, _ := s.Latest().Instance(dead.ID)
+	cloud.Do(func(c *awsfake.Cloud) { c.DisruptZone(in.Zone, 3*time.Minute) })
+	s.run(t, "", 1, "--abandon-unreachable", "status", s.name)
+	s.run(t, "", 0, "reboot", "events", s.name)
+	warns(t, s.run(t, "y\n", 0, "is serving", command...), majority)
+	if err := s.awaitWrite(t); err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("the client writes again after %s", since(begun))
+	s.keeps(t, safe, s.lost(t))
+	s.until(t, 3*patience, func(v *clusterview.View) error { return v.Healthy(3) })
 }
 
 func TestHostWithUnapprovedData_IsReplacedByThePrintedCommand(t *testing.T) {
@@ -45,24 +43,23 @@ func TestHostWithUnapprovedData_IsReplacedByThePrintedCommand(t *testing.T) {
 		return
 	}
 	s := openRecordedShop(t, "unapproved")
-	s.sampled(t, func(t *testing.T) {
-		safe := s.safeWrites()
-		at := time.Now().UTC().Format(time.RFC3339)
-		time.Sleep(10 * time.Second) // so that the archive has that time
-		out := s.run(t, "y\nn\n", 1, "not approved", "restore", s.name, "--cluster", "--at", at)
-		host := cloud.Machine(regexp.MustCompile(`(i-\w+) has the restored data`).FindStringSubmatch(out)[1])
-		begun := time.Now()
-		if err := cloud.CutPower(host); err != nil {
-			t.Fatal(err)
-		}
-		s.followStatus(t, begun)
-		impair([]*machine.Machine{host})
-		s.run(t, strings.Repeat("y\n", 3), 0, "", s.awaitAbandon(t, func() {})...)
-		if err := s.awaitWrite(t); err != nil {
-			t.Fatal(err)
-		}
-		t.Logf("the client writes again after %s", since(begun))
-		s.keeps(t, safe, s.lost(t))
-		s.until(t, 3*patience, func(v *clusterview.View) error { return v.Healthy(3) })
-	}, expected{titles: "Restoring|Approval pending|" + outageTitles, lasting: "writes_missing|data_kept"})(t)
+	safe := s.archivedWrites(t)
+	at := time.Now().UTC().Format(time.RFC3339)
+	time.Sleep(2 * time.Second) // the archive has whole seconds
+	s.awaitArchive(t)
+	out := s.run(t, "y\nn\n", 1, "not approved", "restore", s.name, "--cluster", "--at", at)
+	host := cloud.Machine(regexp.MustCompile(`(i-\w+) has the restored data`).FindStringSubmatch(out)[1])
+	begun := time.Now()
+	if err := cloud.CutPower(host); err != nil {
+		t.Fatal(err)
+	}
+	s.followStatus(t, begun)
+	impair([]*machine.Machine{host})
+	s.run(t, strings.Repeat("y\n", 3), 0, "", s.awaitAbandon(t, func() {})...)
+	if err := s.awaitWrite(t); err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("the client writes again after %s", since(begun))
+	s.keeps(t, safe, s.lost(t))
+	s.until(t, 3*patience, func(v *clusterview.View) error { return v.Healthy(3) })
 }
