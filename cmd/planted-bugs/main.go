@@ -1,7 +1,7 @@
 // planted-bugs shows that the tests notice bugs. It plants one known bug at a time, runs the test that should notice it, and prints a
 // line with the outcome. Your source files stay as they are: the compiler reads changed copies, by its flag -overlay.
 //
-// A test runs as in make test, with -short. So a run shows that the gate notices each bug.
+// A test runs as in make ci. So a run shows that the gate notices each bug.
 //
 //	go run ./cmd/planted-bugs            all bugs
 //	go run ./cmd/planted-bugs M03 F05    these two
@@ -72,8 +72,17 @@ func (b *bug) try() string {
 	return line
 }
 
-// simulator runs the 100 seeds of make test, and stops at the first that breaks an invariant.
-const simulator = "./sim -run TestSeedsHoldEveryInvariant"
+// arguments returns the arguments of go test for the part of the gate that should notice the bug.
+func (b *bug) arguments() []string {
+	if step, isLife := strings.CutPrefix(b.test, "life "); isLife {
+		// go test starts the script in the directory of the package.
+		return []string{"./cmd/internal/e2e", "-run", "TestLife/" + step, "-exec", "../../tools/offline.sh"}
+	}
+	if b.test == "simulator" {
+		return []string{"./sim", "-run", "TestSeedsHoldEveryInvariant"}
+	}
+	return append([]string{"-short"}, strings.Fields(b.test)...) // the stored plans override the flag
+}
 
 // noticed matches a failed test, and the invariant that a seed breaks.
 var noticed = regexp.MustCompile(`(?m)--- FAIL: (\S+)|^ +([A-Z]\d+) at `)
@@ -84,16 +93,16 @@ func (b *bug) noticedBy() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	args := strings.Fields(strings.Replace(b.test, "simulator", simulator, 1))
 	// A surviving bug plays all seeds, which can take longer than Go's default of 10 minutes.
-	test := exec.Command("go", append([]string{"test", "-vet=off", "-failfast", "-timeout=1h", "-short"}, args...)...)
+	test := exec.Command("go", append([]string{"test", "-vet=off", "-failfast", "-timeout=1h"}, b.arguments()...)...)
 	test.Env = append([]string{"SEEDS=100"}, os.Environ()...) // a SEEDS of the user counts
-	// In the environment, the overlay also applies to a program that the test builds.
+	// In the environment, the overlay also applies to a program that the test builds. The programs that
+	// make has built lack the bug.
 	absolute, err := filepath.Abs(overlay)
 	if err != nil {
 		return "", err
 	}
-	test.Env = append(test.Env, "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+absolute)
+	test.Env = append(test.Env, "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+absolute, "EA_BIN=", "EA_DEV=")
 	out, err := test.CombinedOutput()
 	if err == nil {
 		return "", nil

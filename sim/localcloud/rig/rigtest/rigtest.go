@@ -5,11 +5,8 @@ package rigtest
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -52,53 +49,6 @@ func installed(t *testing.T) string {
 		}
 	}
 	return dir
-}
-
-// Daemon builds etcd-appliance, once for all tests of a package, and returns its path. EA_BIN names another binary.
-func Daemon(t *testing.T) string {
-	t.Helper()
-	if named := os.Getenv("EA_BIN"); named != "" {
-		path, err := filepath.Abs(named)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	return build(t, "etcd-appliance")
-}
-
-// Dev builds the program of cmd/dev, once for all tests of a package, and returns its path.
-func Dev(t *testing.T) string {
-	t.Helper()
-	return build(t, "dev")
-}
-
-var (
-	building sync.Mutex
-	built    = map[string]string{} // program -> its path
-)
-
-// build puts the binary in place as a whole: the tests of another package may be running the one that is there.
-func build(t *testing.T, program string) string {
-	t.Helper()
-	building.Lock()
-	defer building.Unlock()
-	if built[program] != "" {
-		return built[program]
-	}
-	root := checkout(t)
-	binary := filepath.Join(root, ".cache", "test", program)
-	next := fmt.Sprintf("%s.%d", binary, os.Getpid())
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags", "grpcnotrace", "-ldflags", "-s -w", "-o", next, "./cmd/"+program)
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	if err := os.Rename(next, binary); err != nil {
-		t.Fatal(err)
-	}
-	built[program] = binary
-	return binary
 }
 
 // checkout returns the root of this repository, which a test runs somewhere below.
