@@ -33,7 +33,10 @@ func TestStatus_ThroughAnInstanceNamesItInTheCommand(t *testing.T) {
 	defer daemon.Close()
 	t.Setenv(plan.Variable, "")
 	var out, complaints bytes.Buffer
-	run(t.Context(), []string{"status", "--status-address", daemon.Listener.Addr().String()}, &out, &complaints)
+	code := run(t.Context(), []string{"status", "--status-address", daemon.Listener.Addr().String()}, &out, &complaints)
+	if code != cli.ExitFailure {
+		t.Errorf("exit code %d for a cluster that serves no client", code)
+	}
 	if want := "run `etcd-appliance restore --cluster --instance i-d`."; !strings.Contains(out.String(), want) {
 		t.Errorf("want %s in\n%s%s", want, &out, &complaints)
 	}

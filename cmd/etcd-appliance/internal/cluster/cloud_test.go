@@ -1,13 +1,18 @@
 package cluster
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	astypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"github.com/etcd-appliance/etcd-appliance/cmd/etcd-appliance/internal/status"
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
@@ -33,5 +38,35 @@ func TestCloud_ReadsTheMarkInBothSpellings(t *testing.T) {
 	}}
 	if got := markedIn(g); !slices.Equal(got, []string{"i-a", "i-c"}) {
 		t.Errorf("%q are marked, want i-a and i-c", got)
+	}
+}
+
+// The cleanup counts, because CloudFormation refuses the next update until it has ended.
+func TestCloud_ShowsEachStateOfAStackUpdate(t *testing.T) {
+	g := &astypes.AutoScalingGroup{Tags: []astypes.TagDescription{
+		{Key: new("aws:cloudformation:stack-name"), Value: new("prod")},
+	}}
+	for state, want := range map[string]status.Kind{
+		"CREATE_COMPLETE":                              "",
+		"UPDATE_IN_PROGRESS":                           status.Update,
+		"UPDATE_COMPLETE_CLEANUP_IN_PROGRESS":          status.Update,
+		"UPDATE_COMPLETE":                              "",
+		"UPDATE_ROLLBACK_IN_PROGRESS":                  status.Rollback,
+		"UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS": status.Rollback,
+		"UPDATE_ROLLBACK_COMPLETE":                     "",
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "<DescribeStacksResponse><DescribeStacksResult><Stacks><member><StackStatus>%s"+
+				"</StackStatus></member></Stacks></DescribeStacksResult></DescribeStacksResponse>", state)
+		}))
+		source := Source{AWS: aws.Config{Region: "eu-central-1", BaseEndpoint: &server.URL}}
+		var got status.Kind
+		if change := source.update(t.Context(), g); change != nil {
+			got = change.Kind
+		}
+		server.Close()
+		if got != want {
+			t.Errorf("%s is shown as %q, want %q", state, got, want)
+		}
 	}
 }
