@@ -44,7 +44,7 @@ func newMotoLaptop(t *testing.T) *motoLaptop {
 	return l
 }
 
-// installed stands for go install, and for the release that its program builds. make install-test does both.
+// installed stands for go install, and for the release that its program builds. make dist-test does both.
 const installed = `go() { :; }
 etcd-appliance() { if [ "$1" = create ]; then "$PROGRAM" "$@" --release "$RELEASE"; else "$PROGRAM" "$@"; fi; }
 `

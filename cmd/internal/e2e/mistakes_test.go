@@ -35,7 +35,8 @@ func TestRevert_UndoesSecondAccidentWithSameWords(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		code, out := d.execute("revert", "--prefix=k", "--at="+ago.String(), "--yes", "--spool-dir", t.TempDir(), "--endpoints", e.url, "s3://bucket/x")
+		code, out := d.execute("revert", "--prefix=k", "--at="+ago.String(), "--yes",
+			"--spool-dir", t.TempDir(), "--endpoints", e.url, "s3://bucket/x")
 		_, _ = writer.Process.Kill(), writer.Wait()
 		if got := e.values(); code != cli.ExitOK || got != want {
 			t.Fatalf("got %s, want %s; code %d: %s", got, want, code, out)

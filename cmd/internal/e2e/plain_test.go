@@ -119,7 +119,9 @@ func TestRevert_WritesNoDataOfAnotherCluster(t *testing.T) {
 	for _, args := range [][]string{
 		{"--at=0s"}, {"--at=0s", fmt.Sprintf("--cluster-id=%016x", clusterOf(b))}, {"--at=0s", fmt.Sprintf("--cluster-id=%016x-001", clusterOf(b))},
 	} {
-		args = append([]string{"revert", "--prefix=k", "--until=now", "--yes", "--spool-dir", t.TempDir(), "--endpoints", b.url}, append(args, "s3://bucket/x")...)
+		args = append([]string{
+			"revert", "--prefix=k", "--until=now", "--yes", "--spool-dir", t.TempDir(), "--endpoints", b.url,
+		}, append(args, "s3://bucket/x")...)
 		code, out := d.execute(args...)
 		if code != cli.ExitFailure || b.values() != "k=b" {
 			t.Errorf("%s: code %d, now %s\n%s", args, code, b.values(), out)
@@ -161,7 +163,10 @@ func TestRevert_UsesTheArchiveFromBeforeARestore(t *testing.T) {
 	for n := range 60 {
 		restored.put(fmt.Sprintf("k/%02d", n), "bad")
 	}
-	revert := []string{"revert", "--prefix=k/", "--at=0s", "--until=now", "--yes", "--spool-dir", t.TempDir(), fmt.Sprintf("--cluster-id=%016x", clusterOf(old)), "s3://bucket/x"}
+	revert := []string{
+		"revert", "--prefix=k/", "--at=0s", "--until=now", "--yes", "--spool-dir", t.TempDir(),
+		fmt.Sprintf("--cluster-id=%016x", clusterOf(old)), "s3://bucket/x",
+	}
 	if code, out := d.execute(revert...); code == cli.ExitOK || !strings.Contains(out, "--endpoints") {
 		t.Errorf("without endpoints: code %d: %s", code, out)
 	}
@@ -223,7 +228,8 @@ func TestArchive_WorksWithTheOldestServer(t *testing.T) {
 	if code != cli.ExitOK {
 		t.Errorf("verify: code %d: %s", code, out)
 	}
-	if code, out := d.execute("revert", "--prefix=k", "--at="+at, "--until=now", "--yes", "--spool-dir", t.TempDir(), "s3://bucket/x", "--endpoints", old.url); code != cli.ExitOK || old.values() != "k=a" {
+	if code, out := d.execute("revert", "--prefix=k", "--at="+at, "--until=now", "--yes", "--spool-dir", t.TempDir(),
+		"s3://bucket/x", "--endpoints", old.url); code != cli.ExitOK || old.values() != "k=a" {
 		t.Errorf("revert: code %d, now %s: %s", code, old.values(), out)
 	}
 }

@@ -54,7 +54,9 @@ func revertsBesideClients(d *desk, e *plainEtcd, location string) {
 	must(nil, err)
 	must(e.Put(t.Context(), "permanent", "same", clientv3.WithLease(lease.ID)))
 
-	revert := append([]string{"revert", "--prefix=many/", "--prefix=permanent", "--yes", "--until=now", "--at=" + at[1]}, where...)
+	revert := append([]string{
+		"revert", "--prefix=many/", "--prefix=permanent", "--yes", "--until=now", "--at=" + at[1],
+	}, where...)
 	cmd := d.command(t.Context(), revert...)
 	pipe, err := cmd.StdoutPipe()
 	must(nil, err)

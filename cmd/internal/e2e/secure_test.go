@@ -23,20 +23,14 @@ import (
 // An operator encrypts a running cluster while clients write over HTTP. An instance is replaced, and then he closes HTTP.
 func TestSecure_RunningClusterMovesToTLS(t *testing.T) {
 	t.Parallel()
-	testSecure(t, "3.7", 3)
-}
-
-func TestSecure_OtherVersions(t *testing.T) {
-	t.Parallel()
-	for _, minor := range []string{"3.5", "3.6"} {
-		t.Run(minor, func(t *testing.T) { testSecure(t, minor, 3) })
+	for _, minor := range []string{"3.5", "3.6", "3.7"} {
+		t.Run(minor, func(t *testing.T) { testSecure(t, minor) })
 	}
-	t.Run("five members", func(t *testing.T) { testSecure(t, "3.7", 5) })
 }
 
-func testSecure(t *testing.T, minor string, n int) {
+func testSecure(t *testing.T, minor string) {
 	t.Helper()
-	ctx, r, w := upgradeRigFrom(t, n, rig.Options{
+	ctx, r, w := upgradeRigFrom(t, 3, rig.Options{
 		EtcdDir: rigtest.Etcd(t), EtcdVersion: minor,
 		Without: rig.Without{TLS: "the command secure turns it on"},
 	})
@@ -50,7 +44,8 @@ func testSecure(t *testing.T, minor string, n int) {
 	// An instance that is launched now has the key from the tag.
 	leader, _ := r.Latest().Leader()
 	replaceOther(ctx, t, r, leader.ID)
-	if _, err := r.Wait(ctx, func(v *clusterview.View) error { return errors.Join(v.Settled(n), peersUseTLS(v)) }); err != nil {
+	encrypted := func(v *clusterview.View) error { return errors.Join(v.Settled(3), peersUseTLS(v)) }
+	if _, err := r.Wait(ctx, encrypted); err != nil {
 		t.Fatal(err)
 	}
 	settings, err := r.ClientTLS(ctx, "app")

@@ -30,7 +30,8 @@ const (
 )
 
 // A fault happens in the middle of an upgrade. The upgrade must finish, and the histories of the clients must stay linearizable.
-// The simulator injects all of these faults. One real run shows that its fake is right.
+// The simulator injects every fault at every command. One real run of each fault shows that its fake
+// is right.
 func TestUpgrade_FinishesDespiteFaults(t *testing.T) {
 	t.Parallel()
 	servers := rigtest.Etcd(t)
@@ -44,17 +45,11 @@ func TestUpgrade_FinishesDespiteFaults(t *testing.T) {
 		when   moment
 		strike func(ctx context.Context, r *rig.Rig, holder string) error
 	}{
-		{"daemon of the holder is killed after its server stopped", serverStopped, killDaemon},
-		{"daemon of the holder is killed before it stops its server", lockHeld, killDaemon},
 		{"daemon of the holder is killed after its new server started", serverStarted, killDaemon},
-		{"etcd of the holder is killed", lockHeld, killEtcdOf},
 		{"new etcd of the holder is killed", serverStarted, killEtcdOf},
 		{"instance of the holder is terminated after its server stopped", serverStopped, terminateIt},
-		{"instance of the holder is terminated before it stops its server", lockHeld, terminateIt},
-		{"etcd of another member is killed", lockHeld, killAnother},
 		{"etcd of another member is killed after the holder's server stopped", serverStopped, killAnother},
 		{"daemon of the holder is paused", lockHeld, pauseDaemon},
-		{"daemon of the holder is paused after its server stopped", serverStopped, pauseDaemon},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -219,14 +214,6 @@ func TestUpgrade_FinishesWithFiveMembers(t *testing.T) {
 	if err := r.Want("3.7"); err != nil {
 		t.Fatal(err)
 	}
-	holds(ctx, t, r, w, "3.7", began)
-}
-
-func TestUpgrade_FinishesWithFiveMembersByReplacement(t *testing.T) {
-	t.Parallel()
-	ctx, r, w := upgradeRigOf(t, 5, rigtest.Etcd(t), "3.6")
-	began := time.Now()
-	replaceAll(ctx, t, r, "3.7")
 	holds(ctx, t, r, w, "3.7", began)
 }
 

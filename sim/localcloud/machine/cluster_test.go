@@ -147,7 +147,7 @@ func (c *cluster) watch(names map[string]string) {
 	c.Watcher = clusterview.New(clusterview.Target{Groups: groups, DNS: cloud.DNS(), Cluster: c.name, Zone: c.parameters["HostedZone"], TLS: c.tls})
 	ctx, stop := context.WithCancel(context.Background())
 	c.stopWatching = stop
-	go c.Watch(ctx, 500*time.Millisecond)
+	go c.Watch(ctx, 1500*time.Millisecond) // each view costs three servers a quorum read
 }
 
 func (c *cluster) group() string { return "etcd-cluster-" + c.name }

@@ -455,7 +455,8 @@ func (l *laptop) followStatus(t *testing.T, begun time.Time) (stop func() []scre
 
 func mustShow(t *testing.T, screens []screen, pattern string) {
 	t.Helper()
-	if !slices.ContainsFunc(screens, func(one screen) bool { return regexp.MustCompile(pattern).MatchString(one.text) }) {
+	title := regexp.MustCompile(pattern)
+	if !slices.ContainsFunc(screens, func(one screen) bool { return title.MatchString(one.text) }) {
 		t.Errorf("status has never shown %s", pattern)
 	}
 }

@@ -57,7 +57,7 @@ func TestMistakes(t *testing.T) {
 
 func openShop(t *testing.T, name string) *shop {
 	s := createShop(t, name)
-	s.keepWriting(t, "/app/", 100*time.Millisecond)
+	s.keepWriting(t, "/app/", 250*time.Millisecond)
 	return s
 }
 

@@ -211,7 +211,8 @@ func (u user) revertsOddKey(t *testing.T) {
 	at := time.Now().UTC().Format(time.RFC3339)
 	time.Sleep(2 * time.Second)
 	write("new")
-	u.run(t, "", 0, "reverted 2 keys", "revert", "--stack", "shop", "--prefix", key, "--prefix", "/other/", "--at", at, "--until", "now", "--yes")
+	u.run(t, "", 0, "reverted 2 keys", "revert", "--stack", "shop", "--prefix", key, "--prefix", "/other/",
+		"--at", at, "--until", "now", "--yes")
 	if got, err := app.Get(t.Context(), key); err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "old" {
 		t.Errorf("%v, %v", got, err)
 	}
