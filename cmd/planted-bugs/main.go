@@ -74,10 +74,6 @@ func (b *bug) try() string {
 
 // arguments returns the arguments of go test for the part of the gate that should notice the bug.
 func (b *bug) arguments() []string {
-	if step, isLife := strings.CutPrefix(b.test, "life "); isLife {
-		// go test starts the script in the directory of the package.
-		return []string{"./cmd/internal/e2e", "-run", "TestLife/" + step, "-exec", "../../tools/offline.sh"}
-	}
 	if b.test == "simulator" {
 		return []string{"./sim", "-run", "TestSeedsHoldEveryInvariant"}
 	}
