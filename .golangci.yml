@@ -1,6 +1,6 @@
-# golangci-lint runs what go vet and staticcheck (both run on their own) do not
-# look for. A linter is here because its finding would be a bug in a daemon
-# that runs unattended. cmd/etcd-appliance/architecture_test.go checks the imports.
+# A linter is here because its finding would be a bug in a daemon that runs unattended.
+# cmd/internal/habits has the rules for new lines, and cmd/etcd-appliance/architecture_test.go checks
+# the imports.
 version: "2"
 
 run:
@@ -14,13 +14,18 @@ linters:
     - errorlint     # AWS and etcd wrap their errors: == and type switches miss
     - gosec         # certificates not verified, files that others can read
     - exhaustive    # a new State or Event must be decided on everywhere
+    - govet
     - ineffassign
     - makezero      # append to a slice made with a length
     - misspell
     - nilerr        # returning nil although err is not: unknown read as absent
     - noctx         # every call outside has a deadline
+    - staticcheck
     - unconvert
+    - unused
   settings:
+    staticcheck: # the defaults of the program staticcheck
+      checks: [all, -QF*, -SA9003, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023]
     exhaustive:
       # A default is a decision too, and the only way to refuse the unknown.
       default-signifies-exhaustive: true
@@ -51,6 +56,9 @@ linters:
       # What makes clusters up, plays, measures and draws is run by hand or by
       # a test, with its own files and its own random numbers.
       - {linters: [gosec], path: '_test\.go|^sim/|^cmd/planted-bugs/|^cmd/dev/|^cmd/etcd-appliance/template|^cmd/internal/config/configtest/'}
+      # The fakes have the texts of AWS, and name their errors like faults: etcdfake.DiskFull.
+      - {linters: [staticcheck], text: ST1005, path: ^sim/localcloud/stack/}
+      - {linters: [staticcheck], text: ST1012, path: ^sim/etcdfake/}
       # What a test drops or leaves without a deadline ends with the test.
       - {linters: [errcheck, noctx], path: _test\.go}
 

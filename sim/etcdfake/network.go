@@ -187,8 +187,6 @@ type Fault struct {
 	Apply bool
 }
 
-//lint:ignore ST1012 faults read better as etcdfake.Timeout
-
 // Timeout is the error of a call whose outcome is unknown.
 var Timeout = fmt.Errorf("no answer in time: %w", context.DeadlineExceeded)
 

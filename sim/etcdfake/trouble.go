@@ -81,8 +81,8 @@ func (w *World) CopyDisk(from, to string) {
 
 // The errors of a disk that refuses writes.
 var (
-	DiskFull     = errors.New("no space left on device") //lint:ignore ST1012 faults read better as etcdfake.DiskFull
-	DiskReadOnly = errors.New("read-only file system")   //lint:ignore ST1012 as above
+	DiskFull     = errors.New("no space left on device")
+	DiskReadOnly = errors.New("read-only file system")
 )
 
 // FailDisk lets every write to the disk of the instance fail, until it is called with nil. A running server exits at its first write, which

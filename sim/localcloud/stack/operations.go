@@ -96,7 +96,6 @@ func (v *Service) create(d *deployment) types.StackStatus {
 	return types.StackStatusRollbackComplete
 }
 
-//lint:file-ignore ST1005 these are the texts of AWS
 var (
 	errNoSignal = errors.New("Received 0 SUCCESS signal(s) out of 1.  Unable to satisfy 100% MinSuccessfulInstancesPercent requirement")
 	errUnstable = errors.New("Group did not stabilize")

@@ -43,7 +43,6 @@ func (v *Service) ExecuteChangeSet(_ context.Context, in *cfn.ExecuteChangeSetIn
 	})
 }
 
-//lint:file-ignore ST1005 these are the texts of AWS
 var (
 	errCanceled = errors.New("Resource update cancelled") //nolint:misspell // AWS spells it so
 	errRefresh  = errors.New("Instance refresh failed: the new instances did not come into service")

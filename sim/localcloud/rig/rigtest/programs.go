@@ -72,9 +72,9 @@ func build(t *testing.T, name string) string {
 // of each file in it.
 func lookAtSources(t *testing.T, root string) {
 	t.Helper()
+	pass := func(_ string, _ fs.DirEntry, err error) error { return err }
 	for _, name := range []string{"agent", "cmd", "docs", "effects", "sim", "states", "go.mod"} {
-		err := filepath.WalkDir(filepath.Join(root, name), func(_ string, _ fs.DirEntry, err error) error { return err })
-		if err != nil {
+		if err := filepath.WalkDir(filepath.Join(root, name), pass); err != nil {
 			t.Fatal(err)
 		}
 	}

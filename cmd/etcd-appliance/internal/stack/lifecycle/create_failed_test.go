@@ -129,7 +129,8 @@ func TestCreate_FinishesAfterAnyRequestHasFailed(t *testing.T) {
 		key := d.existingKey()
 		d.failsAfterClaim(key)
 		l := d.connect()
-		_ = d.session.Create(l.cut(d.Context(), at, arrives), &Request{Name: "prod", Set: []string{key}, Release: d.release})
+		request := Request{Name: "prod", Set: []string{key}, Release: d.release}
+		_ = d.session.Create(l.cut(d.Context(), at, arrives), &request)
 		if wasCut := l.mend(); wasCut != (at != "") {
 			t.Fatalf("the link was cut: %t\n%s", wasCut, &d.out)
 		}

@@ -44,8 +44,10 @@ func TestSettings_RefuseWhatWouldNotStayText(t *testing.T) {
 func TestCreate_AcceptsBooleanAndJSONFlags(t *testing.T) {
 	d := newDesk(t)
 	d.running()
-	d.must(d.session.Update(d.Context(), &Request{Name: "prod", Force: true, EtcdArgs: []string{"--enable-pprof", `--log-rotation-config-json={"maxsize": 1}`}}))
-	d.expect(d.session.Update(d.Context(), &Request{Name: "prod", EtcdArgs: []string{"--max-txn-ops"}}), "!needs a value")
+	d.must(d.update(Request{
+		Force: true, EtcdArgs: []string{"--enable-pprof", `--log-rotation-config-json={"maxsize": 1}`},
+	}))
+	d.expect(d.update(Request{EtcdArgs: []string{"--max-txn-ops"}}), "!needs a value")
 }
 
 func TestPublicWords_NameTheSettingsWithoutSecrets(t *testing.T) {

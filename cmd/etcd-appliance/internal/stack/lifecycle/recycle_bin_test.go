@@ -51,7 +51,8 @@ func TestCreate_KeepsVolumesByTheRuleOfTheirOwnCluster(t *testing.T) {
 	d := newDesk(t)
 	d.expect(d.create("Tls=off", "VolumeTag=team=db"), "Volumes +kept in the Recycle Bin for 7 days.*prod is ready")
 	staging := Request{Name: "staging", Set: []string{"Tls=off", "KeepVolumesDays=0"}, Release: d.release}
-	d.expect(d.session.Create(d.Context(), &staging), "Volumes +deleted with their instance.*about 241 USD.*staging is ready")
+	d.expect(d.session.Create(d.Context(), &staging),
+		"Volumes +deleted with their instance.*about 241 USD.*staging is ready")
 	for group, want := range map[string]int{groupName: 7, "etcd-cluster-staging": 0} {
 		if got := d.terminateOne(group); got != want {
 			t.Errorf("a volume of %s is kept for %d days, want %d", group, got, want)

@@ -246,7 +246,8 @@ func TestRollback_LeavesNoProtectionBehind(t *testing.T) {
 	// As after a kill, the protection stays.
 	d.expect(interrupted(func() { d.failing.Store("SetInstanceProtection", awsfake.Error("AccessDenied", "no")) }), "!may still be protected.*interrupted")
 	d.failing.Delete("SetInstanceProtection")
-	if d.must(d.session.endProtection(d.Context(), d.stack())); len(d.group().protected()) != 3 {
+	d.must(d.session.endProtection(d.Context(), d.stack()))
+	if len(d.group().protected()) != 3 {
 		t.Error("a repeated update ends the protection while the refresh is being canceled")
 	}
 	d.failing.Clear()

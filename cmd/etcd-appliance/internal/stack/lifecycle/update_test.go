@@ -196,7 +196,8 @@ func TestUpdate_WaitsForAChangeThatGoesWell(t *testing.T) {
 	d.must(d.session.await(t.Context(), func(context.Context) (bool, error) { return len(d.group().instancesIn("Pending:Wait")) > 0, nil }))
 	d.awaitStatus(false)
 	var waits bytes.Buffer
-	ctx, stop := ui.Pace(d.Context(), &ui.Terminal{Err: actAt{&waits, "is joining", func() { d.holds.Store(false) }}}, 20*time.Millisecond)
+	terminal := &ui.Terminal{Err: actAt{&waits, "is joining", func() { d.holds.Store(false) }}}
+	ctx, stop := ui.Pace(d.Context(), terminal, 20*time.Millisecond)
 	defer stop()
 	d.expect(d.session.Update(ctx, &Request{Name: "prod", Set: []string{"InstanceType=m7i.large"}}), "updated and healthy")
 }

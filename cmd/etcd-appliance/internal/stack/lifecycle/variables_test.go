@@ -76,7 +76,9 @@ func TestVariables_AreRefusedOrNamedInThePlan(t *testing.T) {
 		d.expect(d.typed("--env=ETCD_APPLIANCE_"+line), "Warning +ETCD_APPLIANCE_"+line+": ")
 	}
 	d.expect(d.typed("--env=AWS_REGION=eu-west-1"), "Warning +AWS_REGION changes")
-	d.expect(d.session.Create(d.Context(), &Request{Name: "other", Release: d.release, Env: []string{"ETCD_APPLIANCE_DATA_DIR=/tmp/etcd"}}), "!data volume")
+	d.expect(d.session.Create(d.Context(), &Request{
+		Name: "other", Release: d.release, Env: []string{"ETCD_APPLIANCE_DATA_DIR=/tmp/etcd"},
+	}), "!data volume")
 }
 
 func TestVariables_OfTheManualPass(t *testing.T) {
@@ -101,7 +103,9 @@ func TestVariables_OfTheManualPass(t *testing.T) {
 func TestVariables_ThatTheStackHasBlockNothing(t *testing.T) {
 	d := newDesk(t)
 	const settings = "ETCD_APPLIANCE_CLIENT_PORT=2479;ETCD_APPLIANCE_ARCHIVE=s3://other/prod;ETCD_APPLIANCE_ETCD_ARG=--max-request-bytes=10"
-	d.must(d.session.Create(d.Context(), &Request{Name: "prod", Release: d.release, Force: true, Set: []string{"Tls=off", "Settings=" + settings}}))
+	d.must(d.session.Create(d.Context(), &Request{
+		Name: "prod", Release: d.release, Force: true, Set: []string{"Tls=off", "Settings=" + settings},
+	}))
 	d.awaitHealthy()
 	d.session.DryRun = true
 	d.expect(d.typed("--instances=5"), "dry run")

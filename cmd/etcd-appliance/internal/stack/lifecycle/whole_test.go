@@ -178,13 +178,15 @@ func TestApply_RepairsDrift(t *testing.T) {
 	}
 	d.awaitHealthy()
 	d.suspend("Launch", "AZRebalance")
-	if notes := OpenPorts(d.Context(), "prod"); len(notes) != 1 || !strings.Contains(notes[0], "port 2379 of "+*group+" to 0.0.0.0/0") {
+	notes := OpenPorts(d.Context(), "prod")
+	if len(notes) != 1 || !strings.Contains(notes[0], "port 2379 of "+*group+" to 0.0.0.0/0") {
 		t.Errorf("status notes %q", notes)
 	}
 	d.expect(d.update(Request{}), "Drift +a rule that the stack lacks.*Drift +the group has suspended Launch.*Nothing to change")
 	d.converges(set("VolumeSize=30"), "modify parameter VolumeSize 30; remove ingress tcp port 2379 of "+*group+" to 0.0.0.0/0; add ingress tcp port 2382 of "+*group+" to "+cidr+
 		"; add hook etcd-appliance-terminating; modify process Launch; modify size "+groupName)
-	if g := d.groupNow(); len(g.SuspendedProcesses) != 1 || *g.DesiredCapacity != 3 || len(OpenPorts(d.Context(), "prod")) > 0 {
+	notes = OpenPorts(d.Context(), "prod")
+	if g := d.groupNow(); len(g.SuspendedProcesses) != 1 || *g.DesiredCapacity != 3 || len(notes) > 0 {
 		t.Errorf("the group has suspended %v, and the size %d", g.SuspendedProcesses, *g.DesiredCapacity)
 	}
 }
@@ -249,7 +251,8 @@ func TestFind_ResolvesANameAsStatusDoes(t *testing.T) {
 	d.expect(d.update(set("VolumeSize=30")), "!matches the groups")
 	d.expect(d.delete(Deletion{Force: true}), "!matches the groups")
 	d.expect(d.session.Create(d.Context(), &Request{Name: "legacy", Release: d.release}), "!the group legacy exists")
-	if applied, err := d.session.Apply(d.Context(), &Request{Name: "legacy", IsWhole: true}); err != nil || !applied.HasNoStack {
+	whole := Request{Name: "legacy", IsWhole: true}
+	if applied, err := d.session.Apply(d.Context(), &whole); err != nil || !applied.HasNoStack {
 		t.Errorf("a file with only a name returns %+v, %v", applied, err)
 	}
 	_, err := d.session.Apply(d.Context(), &Request{Name: "legacy", IsWhole: true, Set: []string{"VolumeSize=30"}})
