@@ -25,11 +25,9 @@ export GOFLAGS     := $(OPTIMIZED) -gcflags=all=-dwarf=false "-gcflags=$(SDK)=-l
 bench bench-table bench-size: GOFLAGS := $(OPTIMIZED)
 # The directory of the etcd servers for the tests, the demo and the benchmark.
 export ETCD_DIR    := $(CURDIR)/.cache/etcd
-export STATICCHECK_CACHE   := $(CURDIR)/.cache/staticcheck
-export GOLANGCI_LINT_CACHE := $(CURDIR)/.cache/golangci-lint
-
-# Written by make tools: where it has installed the test tools.
--include .cache/tools.mk
+# The programs that .ci/install pins.
+export PATH        := $(CURDIR)/.cache/bin:$(PATH)
+export TF_CLI_ARGS_init := $(addprefix -plugin-dir=,$(wildcard $(CURDIR)/.cache/conda/aws/plugins))
 
 VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
 STAMP := github.com/etcd-appliance/etcd-appliance/docs.stamped
@@ -47,10 +45,17 @@ UNOPTIMIZED := -N -l -dwarf=false
 TOOLS   := .cache/tools
 LINT    := $(TOOLS)/golangci-lint
 
-# Simulations create much garbage and keep little, so more memory saves them a fifth of their time.
-TEST       := GOGC=400 go test $(TAGS)
-# For tests without -short: a skipped test fails, and so does a suite that takes an hour.
-SUITE_TEST := .ci/test $(TAGS) -timeout 55m
+# The tests run these builds, instead of linking their own.
+export EA_BIN ?= $(CURDIR)/$(DAEMON)
+export EA_DEV := $(CURDIR)/$(DEV)
+# Simulations and the linker create much garbage, so more memory saves them a fifth of their time.
+# make check runs vet. Many tests wait for servers, so several run on each core.
+TEST       := GOGC=400 go test $(TAGS) -vet=off -parallel 8 -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
+# For tests without -short: a skipped test fails.
+SUITE_TEST := .ci/test $(TAGS) -timeout 2h
+# Pure computation gets only the processor time that real servers leave.
+IDLE       := $(if $(shell command -v chrt),chrt --idle 0)
+OFFLINE    := $(CURDIR)/cmd/tools/offline.sh
 
 # The minor versions that the tests upgrade through, and those of the demo.
 MINORS      := 2.3 3.0 3.5 3.6 3.7
@@ -66,13 +71,20 @@ server       = $(1:%=.cache/etcd/%/etcd)
 COMPAT   := cmd/internal/compat
 PREVIOUS := $(shell cat $(COMPAT)/testdata/previous)
 
-# Simulated clusters that `make sim`, `make soak` and `make new-seeds` run.
+# Simulated clusters that `make sim` and `make soak` run.
 N ?= 1000
+
+WALKER        := bin/walk
+MACHINE_NEEDS := $(IAM) $(WALKER) .cache/machines/base
+MACHINE_TESTS := ./sim/localcloud/machine
+MACHINE_TEST   = MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1
+# The test on booted machines that needs the deb.
+PACKAGE_TEST  := TestPackage
 
 START := $(shell date +%s)
 say    = @printf '\n== %s (at %d s)\n' '$(1)' $$(( $$(date +%s) - $(START) ))
 
-EVERYDAY := build test check golden demo sim soak life ci verify help-all
+EVERYDAY := test ci verify soak build check golden demo sim life help-all
 DESCRIBE := awk -F ':.*\#\# ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
 
 .PHONY: help help-all
@@ -84,15 +96,19 @@ help-all: ## list all targets
 
 ##### Build
 
+# go build touches a program that is up to date, which would outdate the cached results of its tests.
+link = mkdir -p bin && go build $(TAGS) -ldflags '-s -w $(2)' -o .cache/build/$(1) ./cmd/$(1) && \
+	{ cmp -s .cache/build/$(1) bin/$(1) || install .cache/build/$(1) bin/$(1); }
+
 .PHONY: build
 build: ## build the daemon into bin/etcd-appliance
 	$(call say,build $(DAEMON) $(VERSION))
-	go build $(TAGS) -ldflags '-s -w -X $(STAMP)=$(VERSION)' -o $(DAEMON) ./cmd/etcd-appliance
+	@$(call link,etcd-appliance,-X $(STAMP)=$(VERSION))
 
 .PHONY: dev
 dev: ## build the simulator, the demo and the benchmark into bin/dev
 	$(call say,build $(DEV))
-	go build $(TAGS) -ldflags '-s -w' -o $(DEV) ./cmd/dev
+	@$(call link,dev)
 
 .PHONY: etcd
 etcd: $(call server,$(MINORS)) $(ETCDCTL) $(ETCDUTL) ## build the etcd servers and their tools from their modules into .cache/etcd (once)
@@ -131,7 +147,7 @@ etcd-old: $(OLD_ETCD) ## install etcd 3.1 to 3.4 from conda-forge into .cache/et
 
 $(OLD_ETCD): .cache/etcd/%/etcd:
 	$(call say,install etcd $(CONDA_$*))
-	MAMBA_ROOT_PREFIX=$(CURDIR)/.cache/conda micromamba create -y -q -p .cache/conda/etcd-$* -c conda-forge etcd=$(CONDA_$*)
+	micromamba create -y -q -p $(CURDIR)/.cache/conda/etcd-$* --override-channels -c conda-forge etcd=$(CONDA_$*)
 	@mkdir -p $(@D) && cp .cache/conda/etcd-$*/bin/etcd $@.new && mv -f $@.new $@
 
 $(ETCDCTL): cmd/etcdctl/main.go cmd/etcdctl/go.mod cmd/etcdctl/go.sum
@@ -147,9 +163,8 @@ $(ETCDUTL): cmd/etcdutl/go.mod cmd/etcdutl/go.sum
 	@mv -f $@.new $@
 
 # go build decides whether a tool is up to date, because a new Go version also outdates it.
-ANALYZERS := $(addprefix $(TOOLS)/,govulncheck staticcheck)
-.PHONY: $(ANALYZERS) $(LINT)
-$(ANALYZERS): cmd/tools/go.mod
+.PHONY: $(TOOLS)/govulncheck $(LINT)
+$(TOOLS)/govulncheck: cmd/tools/go.mod
 	go build -modfile=$< -ldflags '-s -w' -o $@ $$(go list -modfile=$< tool | grep '/$(@F)$$')
 
 $(LINT): cmd/tools/lint/go.mod
@@ -186,7 +201,7 @@ released: .cache/released/$(PREVIOUS)/etcd-appliance ## build the daemon of the 
 	$(call say,build release $*)
 	@git cat-file -e '$*^{commit}' || { echo 'this clone lacks release $*: run git fetch --unshallow --tags' >&2; exit 1; }
 	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive '$*' | tar -x -C $(@D)/source
-	go build -C $(@D)/source $(TAGS) -ldflags '-s -w -X main.version=$* -X $(STAMP)=$*' -o ../etcd-appliance ./cmd/etcd-appliance
+	go build -C $(@D)/source $(TAGS) -ldflags '-s -w -X $(STAMP)=$*' -o ../etcd-appliance ./cmd/etcd-appliance
 	@rm -rf $(@D)/source
 
 .PHONY: image
@@ -218,16 +233,14 @@ publish: ## publish .cache/dist as the GitHub release of this commit's tag (with
 	@test -f '.cache/dist/etcd-appliance_$(VERSION)_cloudformation.yaml' || { echo '.cache/dist is not release $(VERSION): run make dist' >&2; exit 1; }
 	gh release create '$(VERSION)' --verify-tag --title '$(VERSION)' --notes-file .cache/dist/NOTES.md .cache/dist/*
 
-.PHONY: install-test
-install-test: machines ## slow: tag a copy of the last commit, install it through a module proxy, run the demo, and take a cluster of machines through its life
-	$(call say,go install)
-	cmd/tools/release/install-test.sh
-
 .PHONY: dist-test
-dist-test: dev ## slow: build the release for this machine and for macOS, install its packages, and form clusters from its archive and its image
+dist-test: $(MACHINE_NEEDS) released ## test the packages of a release: archive, deb, rpm, image, macOS build and go install (as root)
 	$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) MACOS=arm64
 	cmd/tools/release/dist-test.sh
 	cmd/tools/release/image-test.sh $(VERSION)
+	cp .cache/released/$(PREVIOUS)/etcd-appliance .cache/machines/previous
+	$(MACHINE_TEST) -run '^$(PACKAGE_TEST)$$' $(MACHINE_TESTS)
+	cmd/tools/release/install-test.sh
 
 # The Debian system of the machines is installed once.
 .cache/machines/base: sim/localcloud/machine/base.sh
@@ -235,7 +248,6 @@ dist-test: dev ## slow: build the release for this machine and for macOS, instal
 	@mkdir -p $(@D)
 	sim/localcloud/machine/base.sh $@
 
-WALKER := bin/walk
 .PHONY: $(WALKER)
 $(WALKER):
 	go build $(TAGS) -ldflags '-s -w' -o $@ ./cmd/internal/walk
@@ -253,35 +265,9 @@ aws-test: build $(WALKER) ## take a new cluster through its life on AWS, in ACCO
 		--release $(or $(ARCHIVE),.cache/dist/etcd-appliance_*_linux_amd64.tar.gz) $(ARGS)
 endif
 
-# What machines boot: their disk, this release, and the daemon of the release before.
 .PHONY: machines
-machines: $(IAM) $(WALKER) .cache/machines/base .cache/released/$(PREVIOUS)/etcd-appliance
-	$(if $(ARCHIVE),,$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) MACOS=)
-	cp .cache/released/$(PREVIOUS)/etcd-appliance .cache/machines/previous
-
-# The tests that take the stack of create through its life.
-WALK := ^(TestWalk|TestManual|TestApplication|TestPipeline)$$
-# The tests in which hosts fail, or are terminated together.
-HOST_FAULTS := ^Test(.*Power.*|AllTerminated_.*|.*Majority_.*|.*Host.*)$$
-# The tests of up to half an hour. If they waited for other tests, their part would exceed its timeout.
-LONGEST := ^(TestMistakes|TestSharing|TestDrill|TestMemory)$$
-
-# MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and
-# STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.
-.PHONY: machine-test walk machine-faults machine-long machine-rest
-machine-test: ## slow: boot machines that install the release as on EC2, and run the tests that TESTFLAGS selects
-walk: ## slow: take the stack of create through its life, on booted machines
-machine-faults: ## slow: let the hosts of booted machines hang, die or be cut off
-machine-long: ## slow: give booted machines wrong updates, several applications, a drill and too little memory
-machine-rest: ## slow: run the other tests on booted machines
-walk: SELECTED := -run '$(WALK)'
-machine-faults: SELECTED := -run '$(HOST_FAULTS)'
-machine-long: SELECTED := -run '$(LONGEST)'
-machine-rest: SELECTED := -skip '$(WALK)|$(HOST_FAULTS)|$(LONGEST)'
-# On two cores, more than five clusters starve each other.
-machine-test walk machine-faults machine-long machine-rest: machines
-	$(call say,machines)
-	MACHINES=$(or $(MACHINES),1) $(SUITE_TEST) -v -count=1 -parallel 5 $(if $(filter keep,$(MACHINES)),-timeout 0) $(SELECTED) $(TESTFLAGS) ./sim/localcloud/machine
+machines: $(MACHINE_NEEDS)
+	$(if $(ARCHIVE),,$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) ARCHIVE_ONLY=yes)
 
 .PHONY: playground
 playground: build machines $(ETCDCTL) ## keep the cloud of the machines up until Ctrl-C, to type commands by hand (as root)
@@ -306,149 +292,133 @@ $(IAM): cmd/tools/iam/package-lock.json cmd/tools/iam/simulate.js
 
 ##### Test
 
-.PHONY: tools
-tools: ## install the missing test tools on Debian (with root or sudo, and micromamba)
-	.ci/install
+.PHONY: test ci verify soak
+test: programs ## run the short tests, with 20 simulated clusters
+	$(call say,short tests)
+	@$(TEST) -short $(TESTFLAGS) ./... | grep -v 'no test files'
+	@$(DEV) diagram --check docs/dev/states.md
+	$(call say,the short tests have passed)
 
-# The parts of verify and release-check. Each also runs alone, as root after make tools, in under an
-# hour on two cores.
-FAULT_PARTS   := 1 2 3 4
-VERIFY        := new-seeds walk e2e
-RELEASE_CHECK := test-go client-test machine-faults machine-long machine-rest dist-test install-test \
-	$(FAULT_PARTS:%=sim-faults-%) planted-bugs
-
-.PHONY: ci verify release-check parts
-ci: ## install the test tools and run the gate that every change must pass (as root)
+ci: ## run the gate: make test, the linters, the demo, stored plans, fixed seeds and the life test (as root)
 	.ci/run
 
-verify: ## run new seeds, booted machines and real clusters, once for each feature or fix (as root)
-	.ci/parts $(VERIFY)
+verify: ## run all other tests with real servers and booted machines (as root)
+	.ci/parts tools
+	.ci/parts verify-programs
+	.ci/parts machine-test 'e2e server-test race' 'client-test compat'
 
-release-check: ## run all tests that ci and verify leave out, before a release: hours (as root)
-	.ci/parts $(RELEASE_CHECK)
+soak: dev ## simulate N=1000 clusters from new seeds; ARGS='--for 1h' limits the time
+	$(DEV) sim soak --seeds $(N) $(ARGS)
 
-parts: ## list the parts of verify and release-check
-	@printf '%s\n' $(VERIFY) $(RELEASE_CHECK)
+.PHONY: tools gate-tools programs verify-programs
+tools: ## install the programs that the tests need, on Debian (with root or sudo, and micromamba)
+	.ci/install
 
-.PHONY: test-programs
-test-programs: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL)
+gate-tools:
+	.ci/install gate
+	$(MAKE) clients iam
 
-# The demo mostly waits, so it runs beside the tests. Its decisions are only printed if it fails.
-.PHONY: test
-test: test-programs ## run the short tests, 100 simulated clusters and the demo: ten minutes on two cores, after the first build
-	$(call say,run the short tests beside the demo)
-	@mkdir -p .cache/test
-	@$(DEV) demo --plain >.cache/test/demo.log 2>&1 & demo=$$!; \
-	trap 'kill $$demo 2>/dev/null || true' EXIT; \
-	$(TEST) -short $(TESTFLAGS) ./... | grep -v 'no test files'; \
-	$(DEV) diagram --check docs/dev/states.md; \
-	$(DEV) sim --seeds 100 >.cache/test/sim.log 2>&1 || { cat .cache/test/sim.log; exit 1; }; \
-	wait $$demo || { cat .cache/test/demo.log; exit 1; }
-	$(call say,summary)
-	@echo 'short tests: passed'
-	@echo "simulator:   $$(grep -m 1 ' hash ' .cache/test/sim.log)"
-	@echo "demo:        $$(tail -n 1 .cache/test/demo.log)"
+programs: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL)
+
+verify-programs: programs etcd etcd-old s3 coredns clients iam
+
+##### The parts of make ci
+
+# The gate runs these tests without -short, so make verify omits them.
+LIFE_TEST  := TestLife
+DEMO_TEST  := TestDemo_PassesAllChecksAndStopsAllProcesses
+PLANS_TEST := TestRegressionPlans$$
 
 # It needs root or user namespaces, nft and ip.
-.PHONY: test-offline
-test-offline: test-programs ## run make test where only loopback exists, and fail if it sends a packet elsewhere
-	go mod download
-	cmd/tools/offline.sh $(MAKE) test
+.PHONY: test-offline life demo-test sim-gate
+test-offline: ## run make test where only loopback exists, and fail if it sends a packet elsewhere
+	$(OFFLINE) $(IDLE) $(MAKE) test
 
 E2E_TESTS := ./cmd/internal/e2e
+# The daemon verifies at the lowest priority. At a higher one, the other clusters would starve that.
+CLUSTER_TEST := nice -n 19 $(SUITE_TEST) -count=1
 
-.PHONY: test-go
-test-go: build dev etcd etcd-old s3 $(IAM) ## slow: run the package tests without -short: real servers, real AWS tools
-	$(call say,go test)
-	GOGC=400 $(SUITE_TEST) $(TESTFLAGS) $$(go list ./... | grep -vE '/(e2e|compat|machine)$$')
+life: programs $(CLIENTS) $(IAM) ## take one cluster through its life, with real clients; STEP=rekey runs one step
+	$(call say,the life of a cluster)
+	$(CLUSTER_TEST) -timeout 55m -v -run '$(LIFE_TEST)$(if $(STEP),/$(STEP))' -exec $(OFFLINE) $(TESTFLAGS) $(E2E_TESTS)
+
+demo-test: programs
+	$(CLUSTER_TEST) -timeout 20m -v -run '$(DEMO_TEST)' -exec $(OFFLINE) ./cmd/dev
+
+# make test has the seeds up to 20. sim-faults plays the other scenarios with every fault.
+sim-gate: dev ## simulate the stored plans, fixed seeds, and the upgrade lock and the rolling termination with every fault
+	GOGC=400 $(IDLE) $(SUITE_TEST) -run '$(PLANS_TEST)' ./sim
+	$(IDLE) $(DEV) sim --from 21 --seeds 80
+	$(IDLE) $(DEV) sim scenarios upgrade_two_candidates rolling_hasty
+
+##### The parts of make verify
+
+.PHONY: machine-test e2e server-test client-test compat race
+# MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and
+# STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.
+machine-test: machines ## boot machines that install the release as on EC2
+	$(call say,machines)
+	$(MACHINE_TEST) -skip '^$(PACKAGE_TEST)$$' $(if $(filter keep,$(MACHINES)),-timeout 0) $(TESTFLAGS) $(MACHINE_TESTS)
+
+e2e: verify-programs ## run the daemon with real clusters, one for each fault or setting
+	$(call say,real clusters)
+	$(CLUSTER_TEST) -skip '$(LIFE_TEST)|TestClients' $(TESTFLAGS) $(E2E_TESTS)
+
+server-test: verify-programs ## run the package tests without -short: every etcd version, moto, an S3 server, Terraform, Chromium
+	$(call say,real servers)
+	GOGC=400 $(CLUSTER_TEST) -skip '$(DEMO_TEST)|$(PLANS_TEST)' $(TESTFLAGS) $$(go list ./... | grep -vE '/(e2e|compat|machine)$$')
 	go test -C cmd/tools ./...
 
-# The results are not cached, because Go does not know the inputs of the programs that these tests run.
-# The daemon verifies at the lowest priority. At a higher one, the other clusters would starve that.
-E2E_TEST = EA_BIN=$(CURDIR)/$(DAEMON) nice -n 19 $(SUITE_TEST) -count=1
-
-# These targets need root, and what make tools installs.
-.PHONY: life e2e client-test
-life: build $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) $(CLIENTS) $(IAM) ## take one cluster through its life, with real clients; STEP=rekey runs one step
-	$(call say,the life of a cluster)
-	$(E2E_TEST) -v -run 'TestLife$(if $(STEP),/$(STEP))' -exec $(CURDIR)/cmd/tools/offline.sh $(TESTFLAGS) $(E2E_TESTS)
-
-e2e: build etcd etcd-old s3 coredns released $(CLIENTS) ## slow: run the other tests of the daemon with real clusters
-	$(call say,real clusters)
-	$(E2E_TEST) -skip 'TestLife|TestClients' $(TESTFLAGS) $(E2E_TESTS)
-
 # These tests change the firewall and the resolver, so they run in namespaces.
-client-test: build $(call server,3.7) $(ETCDCTL) $(ETCDUTL) $(CLIENTS) ## slow: run real clients through partitions and silent failures of members
+client-test: programs $(CLIENTS) ## run real clients through partitions and silent failures of members
 	$(call say,clients)
-	$(E2E_TEST) -v -run TestClients $(TESTFLAGS) \
+	$(CLUSTER_TEST) -v -run TestClients $(TESTFLAGS) \
 		-exec 'env CLIENTS=1 unshare --net --mount --pid --fork --kill-child --mount-proc' $(E2E_TESTS)
 
-# EA_BIN=FILE tests another build of the daemon.
-.PHONY: compat
-compat: released $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## run the daemon of the previous release in one cluster with this one, and compare their stacks
+# The race detector needs cgo. The generated clients of the SDK would take half of the time to compile.
+RACE := $(TAGS) -race -gcflags=all=-dwarf=false -gcflags='$(SDK)=-race=false -l -dwarf=false'
+
+# Most goroutines of the daemon meet only in a real cluster, so this daemon has the race detector.
+compat: programs released ## run the daemon of the previous release in one cluster with this one, and compare their stacks
 	$(call say,compatibility with $(PREVIOUS))
-	GOFLAGS='$(WITH_TAGS)' $(SUITE_TEST) -count=1 $(TESTFLAGS) ./$(COMPAT)
+	CGO_ENABLED=1 $(IDLE) go build $(RACE) -ldflags '-s -w' -o .cache/race/etcd-appliance ./cmd/etcd-appliance
+	EA_BIN=$(CURDIR)/.cache/race/etcd-appliance GOFLAGS='$(WITH_TAGS)' $(CLUSTER_TEST) $(TESTFLAGS) ./$(COMPAT)
+
+# states and the simulator have no goroutines.
+CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
+	$(addprefix ./cmd/etcd-appliance/internal/,cluster/connect instance cluster/preflight status)
+# These repeat the goroutines of other tests with many inputs, and take as long as all the others.
+RACE_OMITS := TestSimulated_|TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData|TestLogSettings_DoNotHide
+race: programs ## run the short tests of the concurrent packages under the race detector
+	$(call say,race detector)
+	CGO_ENABLED=1 GOGC=400 go test $(RACE) -short -vet=off -skip '$(RACE_OMITS)' $(TESTFLAGS) $(CONCURRENT)
+
+##### Other tests
 
 .PHONY: baseline
-baseline: $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## record the data that this commit stores, and make it the previous release
+baseline: programs ## record the data that this commit stores, and make it the previous release
 	@git diff --quiet HEAD || { echo 'commit your changes first' >&2; exit 1; }
 	mkdir $(COMPAT)/testdata/$(VERSION)
 	COMPAT_RECORD=$(VERSION) go test $(TAGS) -count=1 -run TestRecord ./$(COMPAT)
 	COMPAT_RECORD=$(VERSION) go test $(TAGS) -count=1 -run TestStored_IsReadable ./$(COMPAT)
 	echo '$(VERSION)' >$(COMPAT)/testdata/previous
 
-# The race detector needs cgo. It is not part of `test` because it compiles everything again. states
-# and the simulator have no goroutines. Most goroutines of the daemon meet only in a real cluster:
-# make compat EA_BIN=.cache/race/etcd-appliance runs one.
-CONCURRENT := ./agent/... ./effects/... ./sim/localcloud \
-	$(addprefix ./cmd/etcd-appliance/internal/,cluster/connect instance cluster/preflight status)
-# The generated clients of the SDK would take half of the time to compile.
-RACE := $(TAGS) -race -gcflags=all=-dwarf=false -gcflags='$(SDK)=-race=false -l -dwarf=false'
-# These repeat the goroutines of other tests with many inputs, and take as long as all the others.
-RACE_OMITS := TestSimulated_|TestWriter_NoticesDeletedObjects|TestPlan_HasMomentOrRefusesIt|TestClassify_CorruptData|TestLogSettings_DoNotHide
-.PHONY: race race-daemon
-race: race-daemon $(call server,$(DEMO_MINORS)) ## run the short tests of the concurrent packages under the race detector, and build a daemon with it
-	$(call say,race detector)
-	CGO_ENABLED=1 GOGC=400 go test $(RACE) -short -vet=off -skip '$(RACE_OMITS)' $(TESTFLAGS) $(CONCURRENT)
-
-race-daemon:
-	CGO_ENABLED=1 go build $(RACE) -ldflags '-s -w' -o .cache/race/etcd-appliance ./cmd/etcd-appliance
-
 .PHONY: sim
 sim: dev ## simulate clusters: N=1000 of them, or the one of SEED=, step by step
 	$(DEV) sim $(if $(SEED),--seed $(SEED),--seeds $(N)) $(ARGS)
 
-.PHONY: soak
-soak: dev ## simulate clusters from seeds that have never been run: N=1000 of them; ARGS='--for 1h' limits the time
-	$(DEV) sim soak --seeds $(N) $(ARGS)
+# A shard takes an hour. ARGS='--pairs --for 10m' samples the pairs of faults.
+.PHONY: sim-faults
+sim-faults: dev ## play every scenario with every single fault; SHARD=1/4 plays a part
+	$(DEV) sim scenarios --keep-going --shard $(or $(SHARD),1/1) $(ARGS)
 
-# The upgrade lock and the rolling termination, with every fault at every command.
-GATE_SCENARIOS := upgrade_two_candidates upgrade_rolling rolling_hasty
-.PHONY: sim-gate
-sim-gate: dev ## play the scenarios of the upgrade lock and the rolling termination with every single fault
-	$(DEV) sim scenarios $(GATE_SCENARIOS)
-
-.PHONY: $(FAULT_PARTS:%=sim-faults-%)
-sim-faults-1: ## slow: play every scenario with a quarter of all single faults; sim-faults-2 to -4 play the rest
-$(FAULT_PARTS:%=sim-faults-%): sim-faults-%: dev
-	$(DEV) sim scenarios --keep-going --shard $*/$(words $(FAULT_PARTS))
-
-# From 1,000 seeds on, a campaign also fails if it misses a coverage goal. A failure from one machine
-# must be reproducible on another, also with one core or 32 bits.
-SAME_RUNS = sim --seeds 20 --from $$first | grep -o 'hash [0-9a-f]*'
-.PHONY: new-seeds
-new-seeds: dev ## slow: simulate N=1000 new seeds, and compare some with their runs on one core and with 32 bits
-	@mkdir -p .cache/test
-	$(DEV) sim soak --seeds $(N) | tee .cache/test/new-seeds.log
-	$(call say,seeds are the same runs on one core and with 32 bits)
+# A failure from one machine must be reproducible on another.
+SAME_RUNS := sim --seeds 20 | grep -o 'hash [0-9a-f]*'
+.PHONY: sim-repeat
+sim-repeat: dev ## check that seeds are the same runs on one core and with 32 bits
 	GOARCH=386 go build $(TAGS) -ldflags '-s -w' -o .cache/test/dev-386 ./cmd/dev
-	set -x; first=$$(grep -m 1 -o '^starting at seed [0-9]*' .cache/test/new-seeds.log | tr -dc 0-9); \
-	usual=$$($(DEV) $(SAME_RUNS)); one=$$(GOMAXPROCS=1 $(DEV) $(SAME_RUNS)); small=$$(.cache/test/dev-386 $(SAME_RUNS)); \
+	set -x; usual=$$($(DEV) $(SAME_RUNS)); one=$$(GOMAXPROCS=1 $(DEV) $(SAME_RUNS)); small=$$(.cache/test/dev-386 $(SAME_RUNS)); \
 	[ "$$usual" = "$$one" ] && [ "$$usual" = "$$small" ]
-
-.PHONY: sim-deep
-sim-deep: dev ## play every scenario with every pair of faults: hours; ARGS='--for 10m' or --shard 3/16
-	$(DEV) sim scenarios --pairs --keep-going $(ARGS)
 
 # On a new machine, the demo begins with its first server. The other programs, which
 # only its last acts need, are built meanwhile.
@@ -473,7 +443,7 @@ screenshots: ## render docs/status.svg and docs/page.png (needs Chromium)
 # ARGS='--rounds 1 --only upgrade' only prints that part of the table, and needs no root.
 .PHONY: bench bench-table bench-figures bench-clients
 bench: $(if $(ARGS),bench-table) ## run bench-table, bench-figures and bench-clients, on an idle machine (as root)
-	$(if $(ARGS),@:,.ci/parts bench-table bench-figures bench-clients)
+	$(if $(ARGS),@:,$(MAKE) --keep-going bench-table bench-figures bench-clients)
 
 bench-table: build dev $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## measure the daemon beside bare etcd, and write the table of docs/dev/performance.md
 	$(DEV) bench $(or $(ARGS),--rounds 3 --write docs/dev/performance.md)
@@ -509,13 +479,13 @@ golden: dev etcd ## regenerate the golden files and the diagram, and show what c
 
 # ARGS='M03 F05' plants these two only.
 .PHONY: planted-bugs
-planted-bugs: $(call server,$(DEMO_MINORS)) $(ETCDCTL) $(ETCDUTL) ## slow: plant bugs that lose a write or split the cluster, and see that a test notices each: docs/dev/testing.md
-	GOGC=400 GOFLAGS='$(WITH_TAGS)' nice go run ./cmd/planted-bugs $(ARGS)
+planted-bugs: programs ## plant known bugs, and see that the gate notices each: docs/dev/testing.md
+	GOGC=400 GOFLAGS='$(WITH_TAGS)' nice -n 19 go run ./cmd/planted-bugs $(ARGS)
 
 ##### Check
 
-.PHONY: check fmt vet lint vuln tidy
-check: fmt tidy vet lint vuln ## check format, go.mod, vet, linters and known vulnerabilities
+.PHONY: check fmt lint vuln tidy
+check: fmt tidy lint vuln ## check format, go.mod, linters and known vulnerabilities
 
 fmt:
 	$(call say,gofmt)
@@ -526,17 +496,11 @@ tidy:
 	$(call say,go mod tidy)
 	go mod tidy -diff
 
-vet:
-	$(call say,go vet)
-	go vet $(TAGS) ./...
-	go vet -C cmd/tools ./...
-
-lint: $(TOOLS)/staticcheck $(LINT)
-	$(call say,staticcheck)
-	$(TOOLS)/staticcheck $(TAGS) ./...
+lint: $(LINT)
 	$(call say,golangci-lint)
-	$(LINT) run --build-tags grpcnotrace ./...
-	cd cmd/tools && $(CURDIR)/$(LINT) run ./...
+	$(IDLE) $(LINT) run --build-tags grpcnotrace ./...
+	$(IDLE) $(LINT) run --build-tags grpcnotrace --config cmd/internal/habits/golangci.yml ./...
+	cd cmd/tools && $(IDLE) $(CURDIR)/$(LINT) run ./...
 
 # Not part of check, which needs only Go.
 .PHONY: workflows

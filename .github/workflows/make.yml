@@ -19,7 +19,7 @@ permissions:
 jobs:
   make:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90 # an hour for a part, after the tools are installed and built
+    timeout-minutes: 150 # make verify, after the tools are installed and built
     container:
       image: golang:1.26-bookworm
       # The tests create namespaces and loop devices, and orphan etcd processes that init must reap.
@@ -37,7 +37,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: make tools
+      - if: inputs.arguments != 'ci' # the gate installs the few tools that it needs
+        run: .ci/install
       - name: make ${{ inputs.arguments }}
         run: |
           # shellcheck disable=SC2086 # one argument per word
@@ -51,3 +52,12 @@ jobs:
           path: ${{ inputs.artifact }}
           include-hidden-files: true
           if-no-files-found: error
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ job.check_run_id }}
+          path: |
+            .cache/logs
+            .cache/soak
+          include-hidden-files: true
+          if-no-files-found: ignore

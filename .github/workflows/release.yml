@@ -9,7 +9,13 @@ permissions:
 
 jobs:
   test:
-    uses: ./.github/workflows/suites.yml
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [ci, verify, dist-test]
+    uses: ./.github/workflows/make.yml
+    with:
+      arguments: ${{ matrix.target }}
 
   build:
     uses: ./.github/workflows/make.yml

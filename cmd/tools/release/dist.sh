@@ -8,8 +8,8 @@
 #
 # RELEASES is the address below which the files will be published, https:// or
 # s3://. The stack template then installs them from there. ARCHIVE_ONLY leaves out
-# the packages and the image. MACOS lists the architectures of the operator
-# commands for macOS.
+# the packages, the image and the bills of materials. MACOS lists the architectures
+# of the operator commands for macOS.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
@@ -128,16 +128,18 @@ rm -rf "$dist"
 mkdir -p "$dist"
 notes >"$dist/NOTES.md"
 [ -s "$dist/NOTES.md" ] || fail "CHANGELOG.md has no section '## $package_version'"
-for tool in github.com/goreleaser/nfpm/v2/cmd/nfpm github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod; do
-	go build -modfile=cmd/tools/release/go.mod -o "$tools/" "$tool"
-done
+tool() { go build -modfile=cmd/tools/release/go.mod -o "$tools/" "$1"; }
+if [ -z "${ARCHIVE_ONLY:-}" ]; then
+	tool github.com/goreleaser/nfpm/v2/cmd/nfpm
+	tool github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
+fi
 go build -tags grpcnotrace -o "$tools/" ./cmd/etcd-appliance/internal/stack/release/dist
 for arch in "$@"; do
 	echo "== $arch"
 	tree=$dist/$arch/etcd-appliance-$version
 	umask 022
 	"$tools/dist" build "$tree" "$version" linux "$arch"
-	sbom
+	[ -n "${ARCHIVE_ONLY:-}" ] || sbom
 	texts
 	package
 	[ -n "${ARCHIVE_ONLY:-}" ] || image

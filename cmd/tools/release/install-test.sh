@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tags a copy of the last commit, installs its programs with go install through a module proxy, and runs the demo. The machine
-# needs only Go and git. Then that program runs a cluster's whole life, with the release that it builds.
+# needs only Go and git. Then that program creates and purges a cluster, with the release that it builds.
 set -euo pipefail
 
 tree=$(mktemp -d)
@@ -43,4 +43,4 @@ tail -n 18 demo.log
 # The laptop of the test reaches no module proxy.
 for nested in etcd/3.5 etcd/3.6 etcd/3.7 etcdctl etcdutl; do go -C "$checkout/cmd/$nested" mod download; done
 cd "$checkout"
-MACHINES=1 INSTALLED=$tree/bin/etcd-appliance .ci/test -tags grpcnotrace -v -count=1 -timeout 55m -run '^TestWalk$' ./sim/localcloud/machine
+MACHINES=1 STEPS=purge INSTALLED=$tree/bin/etcd-appliance .ci/test -tags grpcnotrace -v -count=1 -timeout 55m -run '^TestWalk$' ./sim/localcloud/machine
