@@ -25,8 +25,8 @@ export GOFLAGS     := $(OPTIMIZED) -gcflags=all=-dwarf=false "-gcflags=$(SDK)=-l
 bench bench-table bench-size: GOFLAGS := $(OPTIMIZED)
 # The directory of the etcd servers for the tests, the demo and the benchmark.
 export ETCD_DIR    := $(CURDIR)/.cache/etcd
-# The programs that .ci/install pins.
-export PATH        := $(CURDIR)/.cache/bin:$(PATH)
+# The programs that .ci/install pins. A nested make keeps the value, on which cached tests depend.
+export PATH        := $(CURDIR)/.cache/bin:$(subst $(CURDIR)/.cache/bin:,,$(PATH))
 export TF_CLI_ARGS_init := $(addprefix -plugin-dir=,$(wildcard $(CURDIR)/.cache/conda/aws/plugins))
 
 VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
@@ -358,7 +358,7 @@ sim-gate: dev ## simulate the stored plans, fixed seeds, and the upgrade lock an
 # STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.
 machine-test: machines ## boot machines that install the release as on EC2
 	$(call say,machines)
-	$(MACHINE_TEST) -skip '^$(PACKAGE_TEST)$$' $(if $(filter keep,$(MACHINES)),-timeout 0) $(TESTFLAGS) $(MACHINE_TESTS)
+	$(MACHINE_TEST) -parallel 10 -skip '^$(PACKAGE_TEST)$$' $(if $(filter keep,$(MACHINES)),-timeout 0) $(TESTFLAGS) $(MACHINE_TESTS)
 
 e2e: verify-programs ## run the daemon with real clusters, one for each fault or setting
 	$(call say,real clusters)

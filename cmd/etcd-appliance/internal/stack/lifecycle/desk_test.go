@@ -173,11 +173,6 @@ func (d *desk) turn(ctx context.Context, settings aws.Config, sent *heartbeat) {
 	if serving == "" || d.silent.Load() || !sent.isDue(members) {
 		return
 	}
-	for _, name := range []string{"prod", "staging"} {
-		cloudformation.NewFromConfig(settings).SignalResource(ctx, &cloudformation.SignalResourceInput{
-			StackName: &name, LogicalResourceId: aws.String("Group"), UniqueId: &serving, Status: "SUCCESS",
-		})
-	}
 	now, name, stream := time.Now(), aws.String("/etcd-appliance/prod"), aws.String("status")
 	var lines []logstypes.InputLogEvent
 	for _, s := range d.statuses(serving, members, now) {
@@ -189,6 +184,13 @@ func (d *desk) turn(ctx context.Context, settings aws.Config, sent *heartbeat) {
 	}); err != nil {
 		logs.NewFromConfig(settings).CreateLogGroup(ctx, &logs.CreateLogGroupInput{LogGroupName: name})
 		logs.NewFromConfig(settings).CreateLogStream(ctx, &logs.CreateLogStreamInput{LogGroupName: name, LogStreamName: stream})
+		return
+	}
+	// A real daemon has sent its status long before the cluster is ready.
+	for _, name := range []string{"prod", "staging"} {
+		cloudformation.NewFromConfig(settings).SignalResource(ctx, &cloudformation.SignalResourceInput{
+			StackName: &name, LogicalResourceId: aws.String("Group"), UniqueId: &serving, Status: "SUCCESS",
+		})
 	}
 }
 
