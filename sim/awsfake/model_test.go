@@ -1,7 +1,6 @@
 package awsfake_test
 
 import (
-	"compress/gzip"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -90,9 +89,9 @@ func TestAnswer_ThatTheServiceModelForbidsPanics(t *testing.T) {
 
 var rewrite = flag.Bool("rewrite", false, "write model.txt from the service models of the installed botocore")
 
-// The Go SDK has no file with the service models, but botocore has.
+// The Go SDK has no file with the service models, but the botocore of .ci/install has.
 //
-//	go test ./sim/awsfake -run ServiceModels -rewrite
+//	PATH=$PWD/.cache/bin:$PATH go test ./sim/awsfake -run ServiceModels -rewrite
 func TestModel_IsTakenFromServiceModels(t *testing.T) {
 	out, err := exec.Command("python3", "-c", "import botocore; print(botocore.__version__, botocore.__path__[0])").Output()
 	version, directory, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
@@ -150,14 +149,12 @@ type reference struct{ Shape string }
 // readServiceModel reads the newest version of an API.
 func readServiceModel(t *testing.T, directory string) (m serviceModel) {
 	t.Helper()
-	versions, err := filepath.Glob(filepath.Join(directory, "*", "service-2.json.gz"))
+	versions, err := filepath.Glob(filepath.Join(directory, "*", "service-2.json"))
 	must(t, err)
 	f, err := os.Open(slices.Max(versions))
 	must(t, err)
 	defer f.Close()
-	unpacked, err := gzip.NewReader(f)
-	must(t, err)
-	must(t, json.NewDecoder(unpacked).Decode(&m))
+	must(t, json.NewDecoder(f).Decode(&m))
 	return m
 }
 
