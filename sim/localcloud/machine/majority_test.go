@@ -34,7 +34,7 @@ const (
 	// leastBacklog is ten minutes of 100 writes a second.
 	leastBacklog = 60_000
 	// outageTitles are the titles of status while no client is served.
-	outageTitles = "^(Quorum lost|Cluster unreachable)"
+	outageTitles = "Quorum lost|Cluster unreachable"
 )
 
 func TestHungMajority_ReturnsAfterOneReboot(t *testing.T) {
@@ -413,6 +413,7 @@ func (s *shop) awaitReplacements(t *testing.T, replaced []*machine.Machine, begu
 // screen is what status shows on the laptop.
 type screen struct {
 	text    string
+	title   string
 	verdict string // without its numbers, which change every time
 	action  string // of the remedy
 }
@@ -430,7 +431,7 @@ func (l *laptop) readStatus(ctx context.Context) screen {
 	text, _ := l.command(ctx, "status", l.name).CombinedOutput()
 	v := status.Verdict
 	verdict := regexp.MustCompile(`\d[\dms]*`).ReplaceAllString(v.Title+v.Cause+v.Remedy.Action, "")
-	return screen{text: string(text), verdict: verdict, action: v.Remedy.Action}
+	return screen{text: string(text), title: v.Title, verdict: verdict, action: v.Remedy.Action}
 }
 
 // followStatus logs status whenever its verdict changes, until the test ends or stop is called.
@@ -456,8 +457,8 @@ func (l *laptop) followStatus(t *testing.T, begun time.Time) (stop func() []scre
 func mustShow(t *testing.T, screens []screen, pattern string) {
 	t.Helper()
 	title := regexp.MustCompile(pattern)
-	if !slices.ContainsFunc(screens, func(one screen) bool { return title.MatchString(one.text) }) {
-		t.Errorf("status has never shown %s", pattern)
+	if !slices.ContainsFunc(screens, func(one screen) bool { return title.MatchString(one.title) }) {
+		t.Errorf("status has never had the title %s", pattern)
 	}
 }
 
@@ -485,7 +486,7 @@ func (l *laptop) awaitAbandon(t *testing.T, check func()) []string {
 		one := l.readStatus(t.Context())
 		if one.action == "abandon" || one.action == "abandon_all" {
 			t.Logf("$ etcd-appliance status %s\n%s", l.name, one.text)
-			mustShow(t, []screen{one}, outageTitles+"|^(Restoring|Approval pending)")
+			mustShow(t, []screen{one}, outageTitles+"|Restoring|Approval pending")
 			return printedCommand(t, one.text)
 		}
 		if time.Now().After(deadline) {

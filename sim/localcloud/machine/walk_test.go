@@ -242,7 +242,7 @@ func (w *walker) stepsWhole(t *testing.T) { w.staysWhole(t, func() { w.step(t) }
 func (w *walker) updates(t *testing.T) {
 	stop := w.followStatus(t, time.Now())
 	w.stepsWhole(t)
-	mustShow(t, stop(), "^Updating")
+	mustShow(t, stop(), "Updating")
 }
 
 func (w *walker) cancels(t *testing.T) {
