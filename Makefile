@@ -52,7 +52,7 @@ export EA_DEV := $(CURDIR)/$(DEV)
 # make check runs vet. Many tests wait for servers, so several run on each core.
 TEST       := GOGC=400 go test $(TAGS) -vet=off -parallel 8 -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
 # For tests without -short: a skipped test fails.
-SUITE_TEST := .ci/test $(TAGS) -timeout 2h
+SUITE_TEST := .ci/test $(TAGS) -timeout 3h
 # Pure computation gets only the processor time that real servers leave.
 IDLE       := $(if $(shell command -v chrt),chrt --idle 0)
 OFFLINE    := $(CURDIR)/cmd/tools/offline.sh
@@ -305,7 +305,7 @@ ci: ## run the gate: make test, the linters, the demo, stored plans, fixed seeds
 verify: ## run all other tests with real servers and booted machines (as root)
 	.ci/parts tools
 	.ci/parts verify-programs
-	.ci/parts machine-test 'e2e server-test race' 'client-test compat'
+	.ci/parts 'machine-test e2e' 'client-test compat server-test race'
 
 soak: dev ## simulate N=1000 clusters from new seeds; ARGS='--for 1h' limits the time
 	$(DEV) sim soak --seeds $(N) $(ARGS)
@@ -355,10 +355,11 @@ sim-gate: dev ## simulate the stored plans, fixed seeds, and the upgrade lock an
 
 .PHONY: machine-test e2e server-test client-test compat race
 # MACHINES=keep keeps the machines running until Ctrl-C, TESTFLAGS='-run TestCluster/form' selects tests, and
-# STEPS=cancel,replace the steps of the walk: docs/dev/testing.md.
+# STEPS=cancel,replace the steps of the walk: docs/dev/testing.md. A cluster takes a fifth of a core, and a
+# boot eleven processor seconds. Ten clusters starve two cores, so that their commands time out.
 machine-test: machines ## boot machines that install the release as on EC2
 	$(call say,machines)
-	$(MACHINE_TEST) -parallel 10 -skip '^$(PACKAGE_TEST)$$' $(if $(filter keep,$(MACHINES)),-timeout 0) $(TESTFLAGS) $(MACHINE_TESTS)
+	$(MACHINE_TEST) -parallel 5 -skip '^$(PACKAGE_TEST)$$' $(if $(filter keep,$(MACHINES)),-timeout 0) $(TESTFLAGS) $(MACHINE_TESTS)
 
 e2e: verify-programs ## run the daemon with real clusters, one for each fault or setting
 	$(call say,real clusters)

@@ -19,7 +19,7 @@ permissions:
 jobs:
   make:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150 # make verify, after the tools are installed and built
+    timeout-minutes: 240 # make verify, after the tools are installed and built
     container:
       image: golang:1.26-bookworm
       # The tests create namespaces and loop devices, and orphan etcd processes that init must reap.
