@@ -29,7 +29,9 @@ export ETCD_DIR    := $(CURDIR)/.cache/etcd
 export PATH        := $(CURDIR)/.cache/bin:$(subst $(CURDIR)/.cache/bin:,,$(PATH))
 export TF_CLI_ARGS_init := $(addprefix -plugin-dir=,$(wildcard $(CURDIR)/.cache/conda/aws/plugins))
 
-VERSION := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
+# git describe --dirty writes to .git, which would outdate the cached tests that list the checkout.
+DIRTY   := $(if $(shell git --no-optional-locks status --porcelain --untracked-files=no 2>/dev/null),-dirty)
+VERSION := $(shell git describe --tags --match 'v[0-9]*' --always 2>/dev/null || echo unknown)$(DIRTY)
 STAMP := github.com/etcd-appliance/etcd-appliance/docs.stamped
 DAEMON  := bin/etcd-appliance
 DEV     := bin/dev
