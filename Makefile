@@ -236,7 +236,7 @@ publish: ## publish .cache/dist as the GitHub release of this commit's tag (with
 	gh release create '$(VERSION)' --verify-tag --title '$(VERSION)' --notes-file .cache/dist/NOTES.md .cache/dist/*
 
 .PHONY: dist-test
-dist-test: $(MACHINE_NEEDS) released ## test the packages of a release: archive, deb, rpm, image, macOS build and go install (as root)
+dist-test: dev $(MACHINE_NEEDS) released ## test the packages of a release: archive, deb, rpm, image, macOS build and go install (as root)
 	$(MAKE) dist ARCHES=$$(go env GOHOSTARCH) MACOS=arm64
 	cmd/tools/release/dist-test.sh
 	cmd/tools/release/image-test.sh $(VERSION)
@@ -474,7 +474,7 @@ fuzz: ## run each fuzz test, FOR=5m; an input that fails is stored in testdata, 
 # A package with golden files has tests named Golden and a test flag -rewrite.
 # Only those packages are tested, because the others do not know the flag.
 .PHONY: golden
-golden: dev etcd ## regenerate the golden files and the diagram, and show what changed
+golden: build dev etcd ## regenerate the golden files and the diagram, and show what changed
 	@packages=$$(grep -rlF --include='*_test.go' 'Bool("rewrite"' $(CODE) | xargs -r -n 1 dirname | sort -u | sed 's,^,./,'); \
 	if [ -n "$$packages" ]; then set -x; go test $(TAGS) $$packages -run Golden -rewrite; fi
 	$(DEV) diagram --write docs/dev/states.md
