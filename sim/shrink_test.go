@@ -118,7 +118,7 @@ func missedFaults(r *result.Result) (missed []plan.Fault) {
 	left := slices.Clone(r.Faults)
 	for _, listed := range r.Plan.Only {
 		i := slices.IndexFunc(left, func(f plan.Fault) bool {
-			if fault.StrikesCalls(f.Kind) { // it gets the moment of the call that it strikes
+			if fault.StrikesCalls(f.Kind) { // such a fault gets the time of the struck call
 				f.At, f.Nth = listed.At, listed.Nth
 			}
 			return f == listed

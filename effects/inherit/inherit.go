@@ -61,7 +61,7 @@ func (h *Heir) Inherit(ctx context.Context, files Files, store archive.Store, c 
 		switch {
 		case err != nil:
 			return fmt.Errorf("find the users and roles of cluster %x: %w", cluster, err)
-		case newest == nil: // it was lost before it left any
+		case newest == nil: // the cluster was lost before it stored any users
 			continue
 		case c.BackupUsers:
 			h.removals = append(h.removals, grants.RecordsIn(slices.Sorted(maps.Keys(newest.Roles())))...)
@@ -124,8 +124,8 @@ func (h *Heir) Access(own func() (*archive.Access, error)) (access *archive.Acce
 	return access, nil
 }
 
-// mayBeFrom reports whether the restored data can be that of a cluster. A restore that takes over from
-// another one also names that one's cluster, which may have been lost before it had any data.
+// mayBeFrom reports whether the restored data can come from a cluster. After an interrupted
+// restore, the next one also names the unfinished cluster, which may never have had any data.
 func mayBeFrom(files Files, cluster uint64, c *states.RestoreData) bool {
 	folder, _ := files.Origin()
 	i := slices.Index(c.Clusters, cluster)

@@ -74,8 +74,8 @@ func (u *Users) WithAccess(a *archive.Access) (_ *Users, err error) {
 	return &next, err
 }
 
-// KeptUsers returns the users in the database of [Node.Kept], without those of its log; nil if the
-// instance has no such data.
+// KeptUsers returns the users in the database of [Node.Kept], without the changes in the log; nil
+// if the instance has no such data.
 func (n *Node) KeptUsers(cluster uint64) *Users {
 	if d := n.keptDisk(cluster); d != nil {
 		return d.cluster.storedUsers(d.written())

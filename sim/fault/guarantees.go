@@ -26,7 +26,7 @@ const migrates = 0.1
 const changesAccess = 0.5
 
 // drawGuarantees draws a plan of the first tier. [Injector.strikeWhenWhole] draws its failures,
-// and its only rate is that of the changes of access.
+// so only the changes of access have a rate.
 func drawGuarantees(seed uint64) plan.Plan {
 	s := plan.NewRandom(seed, "guarantees")
 	p := plan.Plan{

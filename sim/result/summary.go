@@ -15,7 +15,7 @@ import (
 type Summary struct {
 	Of         string // what was run; empty: seeds
 	Seeds      uint64
-	Twice      uint64 // of them; both runs were the same
+	Twice      uint64 // seeds that were run twice, with equal runs
 	Events     uint64
 	Hash       uint64 // the sum of the hashes of all runs, which does not depend on their order
 	Simulated  time.Duration

@@ -35,7 +35,7 @@ func (c *Costs) Add(row string, o Cost) {
 type TierSummary struct {
 	Seeds    uint64
 	Failed   uint64
-	Exceeded uint64            // those of them that have exceeded a time of the guarantees
+	Exceeded uint64            // failed seeds that have exceeded a time of the guarantees
 	Excuses  map[string]uint64 // in how many runs a violation was accepted, and why
 	Costs    Costs
 }

@@ -43,7 +43,7 @@ type Ordered struct {
 	MayBeUndone bool
 }
 
-// follow is called when a cluster with restored data, or else with none, replaces that of the order.
+// follow is called when a restored or an empty cluster replaces the order's cluster.
 func (o *Ordered) follow(c *etcdfake.Cluster, r Restored) {
 	if o.ArchivedAt != 0 && o.ArchivedAt <= r.Begun {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/etcd-appliance/etcd-appliance/states"
 )
 
-// The files of package inherit. The data has users only in a run that changes access.
+// The data has users only in a run that changes access.
 
 // InheritAccess implements [archiver.Database].
 func (d *database) InheritAccess(ctx context.Context, store archive.Store, c states.RestoreData) error {
